@@ -55,6 +55,12 @@ func extensionRows() []extensionRow {
 		{kmsg.DescribeCluster, extension.UndeleteTag, deleted + `"undelete","as":"other"}`, onlyRoot},
 		{kmsg.DescribeCluster, extension.UndeleteTag, deleted + `"purge"}`, topicOwners},
 		{kmsg.DescribeCluster, extension.UndeleteTag, deleted + `"survey"}`, onlyRoot},
+		{kmsg.DescribeCluster, extension.UndeleteTag, `{"action":"list-records"}`, everyone},
+		{kmsg.DescribeCluster, extension.UndeleteTag, deleted + `"undelete-records"}`, topicOwners},
+		{kmsg.DescribeCluster, extension.UndeleteTag, deleted + `"purge-records"}`, topicOwners},
+		{kmsg.DescribeCluster, extension.UndeleteTag, deleted + `"survey-records"}`, onlyRoot},
+		{kmsg.DescribeCluster, extension.UndeleteTag, deleted + `"survey-settings"}`, onlyRoot},
+		{kmsg.DescribeCluster, extension.UndeleteTag, deleted + `"confirm-change"}`, onlyRoot},
 		{kmsg.DescribeCluster, extension.HoldsTag, `{}`, clusterViewers},
 		{kmsg.DescribeCluster, extension.HoldsTag, `{"accept":["none"]}`, operators},
 		{kmsg.DescribeProducers, extension.LogViewTag, `{}`, topicOwners},
@@ -80,7 +86,7 @@ func extensionRows() []extensionRow {
 	add(kmsg.AssignReplicasToDirs, onlyRoot, extension.SelfRepairTag, extension.LogPositionsTag, extension.RegistryProgressTag,
 		extension.WithdrawalTag, extension.MirrorChangeTag, extension.UndeleteChangeTag, extension.EndThrottlesTag)
 	add(kmsg.BrokerHeartbeat, onlyRoot, extension.UnwritableTag, extension.ContactsTag, extension.SuspectsTag, extension.RollbackTag,
-		extension.StalledDirsTag, extension.FrozenRolesTag)
+		extension.StalledDirsTag, extension.FrozenRolesTag, extension.ClocksTag)
 	add(kmsg.DescribeLogDirs, clusterViewers, extension.StorageProblemsTag, extension.ProblemsTag, extension.SetAsideTag)
 	add(kmsg.Fetch, topicOwners, extension.CorruptEndTag, extension.BrokerReadTag, extension.KeepsCopyTag)
 	add(kmsg.ListOffsets, topicViewers, extension.KeepsCopyTag)

@@ -23,6 +23,7 @@ type deletedRecords struct {
 // A recordsChange is what undelete-records and purge-records differ in.
 type recordsChange struct {
 	applies      func(undeletion.Records) bool // nil stands for all topics
+	advice       string                        // for after a change of any records
 	plan, result func(undeletion.Records) string
 	apply        func(*admin.Client, context.Context, undeletion.Records) (undeletion.Records, error)
 }
@@ -34,13 +35,15 @@ func addTopicsUndeleteRecords(f *adminFamily) {
 offsets. The brokers keep them for the grace period of deleted topics, by default one hour. If the change is still in
 effect, the command sets the former values as configs of the topic.
 
-The offsets of groups do not change. Records that "gregor topics delete-records" has deleted do not come back.`,
+Groups that have skipped the records stay where they are; see "gregor groups reset". Records that
+"gregor topics delete-records" has deleted do not come back.`,
 		Example: "  gregor topics undelete-records orders\n  gregor topics undelete-records --regex '.*' --dry-run",
 	}, recordsChange{
 		applies: undeletion.Records.CanUndo,
 		plan:    render.UndeleteRecordsPlan,
 		result:  render.UndeletedRecords,
 		apply:   (*admin.Client).UndeleteRecords,
+		advice:  `a consumer that had not read these records may have skipped to the end; "gregor groups reset" moves its group back`,
 	}.run)
 	addChangeFlags(cmd)
 	addRegexFlag(cmd)
@@ -81,6 +84,9 @@ func (change recordsChange) run(c *call) error {
 		}
 		failures = errors.Join(failures, err)
 	}
+	if change.advice != "" && slices.ContainsFunc(done, func(t deletedRecords) bool { return t.Offsets > 0 }) {
+		defer c.notice(change.advice)
+	}
 	return errors.Join(failures, write(c, eachRecords(change.result), done))
 }
 
@@ -90,7 +96,10 @@ func (change recordsChange) selectTopics(c *call) (selected []undeletion.Records
 	if err != nil {
 		return nil, err
 	}
-	if len(l.Silent) > 0 {
+	switch {
+	case l.Disabled != "":
+		c.warn("records that are deleted now have no grace period: " + l.Disabled)
+	case len(l.Silent) > 0:
 		c.warn(fmt.Sprintf("the brokers %v do not respond, and may know of further changes", l.Silent))
 	}
 	if change.applies != nil {

@@ -75,7 +75,9 @@ func (s *Server) fetch(ctx context.Context, r *Request, w *wire.Response) error 
 	if err := f.read(r.Body); err != nil {
 		return err
 	}
-	f.req.Copies = f.req.Copies || f.brokerRead || isMirror(r)
+	replicates := f.brokerRead || isMirror(r)
+	f.req.Backup = f.req.Copies && !replicates && f.follower.ID < 0
+	f.req.Copies = f.req.Copies || replicates
 	if f.follower.ID < 0 && !f.req.Copies {
 		r.MarkApplication()
 	}

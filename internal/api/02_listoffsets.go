@@ -204,7 +204,7 @@ func (l *offsetLister) appendHosted(ctx context.Context, b []byte, p *replica.Pa
 	}
 	lookup := replica.Lookup{
 		Timestamp: q.Timestamp, Isolation: l.isolation, LeaderEpoch: q.CurrentLeaderEpoch, AnyReplica: l.req.ReplicaID == debugReplica,
-		ForStatus: l.service.Obstacle != nil, Copies: l.copies,
+		ForStatus: l.service.Obstacle != nil, Copies: l.copies, Mirror: isMirror(l.r),
 	}
 	switch {
 	case l.r.Version == 0:

@@ -19,7 +19,9 @@ type FormerSettings struct {
 type Shortening struct {
 	TopicID uuid.UUID        `json:"topicId"`
 	Former  config.Retention `json:"former"`
-	// Ends has the log end offset of each of this broker's partitions at the change.
+	// Recent is until when a further change counts as part of this one, in Unix milliseconds.
+	Recent int64 `json:"recent"`
+	// Ends has the log end offsets at the change, of the partitions for which this broker knows them.
 	Ends map[int32]int64 `json:"ends"`
 	// CompactionFrom is when compaction may begin, in Unix milliseconds, or 0 if it need not wait.
 	CompactionFrom int64 `json:"compactionFrom,omitempty"`

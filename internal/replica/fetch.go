@@ -28,6 +28,8 @@ type FetchRequest struct {
 	// offset, and missing oldest segments count as corrupt. It would otherwise take them for deleted, and delete its
 	// copy of them. It also gets placeholders, and does not wait for repairs.
 	Copies bool
+	// Backup marks a client with Copies for which hidden records count as deleted.
+	Backup bool
 	// Rack is the rack of a consumer that may read from a follower, or empty. It points into the request's bytes.
 	Rack []byte
 	// StaysWithLeader keeps the leader from redirecting the consumer to a follower in that rack.
@@ -367,6 +369,9 @@ func (p *Partition) fetch(f *FetchPartition, req *FetchRequest, maxBytes int, fi
 		Isolation: req.Isolation,
 		First:     first,
 	})
+	if req.Backup {
+		r.Read.Offsets = p.withoutHidden(r.Read.Offsets)
+	}
 	if r.Err != nil && req.Follower != nil {
 		// A follower skips the offsets that no replica has. Otherwise it could never rejoin the ISR.
 		for at := f.Offset; ; { // corrupt ranges can be adjacent

@@ -7,7 +7,7 @@ import (
 )
 
 // The records that only a changed setting has deleted stay in the log for a grace period, and clients get a log start
-// offset after them. Followers, mirrors and backups get the log's own, so they keep their copies.
+// offset after them. Followers and mirrors get the log's own, so they keep their copies.
 
 // applyHidden gives the hosted topics their hidden records. It must run before a delta's new topics are created.
 func (m *Manager) applyHidden(d *metadata.Delta) {
@@ -68,10 +68,21 @@ func EndOfHidden(log *commitlog.Log, h *undeletestate.Hidden) int64 {
 	return max(endBefore(epochs, h.Epoch+1, end), 0)
 }
 
-// hiddenFrom returns the offset at which a lookup begins, or 0. Brokers, mirrors and backups see the log's own start
-// offset, so that it never goes back for them.
+// withoutHidden returns o with a log start offset after the hidden records.
+func (p *Partition) withoutHidden(o *commitlog.Offsets) *commitlog.Offsets {
+	hidden := p.HiddenBelow()
+	if o == nil || hidden <= o.LogStart {
+		return o
+	}
+	raised := *o
+	raised.LogStart = min(hidden, o.HighWatermark)
+	return &raised
+}
+
+// hiddenFrom returns the offset at which a lookup begins, or 0. Brokers and mirrors see the log's own start offset, so
+// that it never goes back for them.
 func (p *Partition) hiddenFrom(q Lookup) int64 {
-	if q.Isolation == commitlog.ReadLogEnd || q.Copies {
+	if q.Isolation == commitlog.ReadLogEnd || q.Mirror {
 		return 0
 	}
 	return p.HiddenBelow()

@@ -19,7 +19,8 @@ type Lookup struct {
 	Isolation   commitlog.Isolation
 	LeaderEpoch int32 // the client's current leader epoch, or NoEpoch
 	AnyReplica  bool  // a follower may respond too; for debugging
-	Copies      bool  // see FetchRequest.Copies; the latest offset and hidden records depend on it
+	Copies      bool  // see FetchRequest.Copies; only the latest offset depends on it
+	Mirror      bool  // the client keeps hidden records, like a follower
 	ForStatus   bool  // the client takes a result as proof that the partition works
 }
 

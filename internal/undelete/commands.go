@@ -49,8 +49,8 @@ func (k *Keeper) Serve(ctx context.Context, by security.Caller, r undeletion.Req
 		response, err = k.purgeRecords(ctx, by, &r)
 	case undeletion.SurveyRecords:
 		response.Records, err = k.surveyRecords(ctx, &r)
-	case undeletion.SurveyDefaults:
-		response.Defaults = k.describeDefaults()
+	case undeletion.SurveySettings:
+		response.Settings, err = k.describeSettings(ctx, &r)
 	case undeletion.ConfirmChange:
 		err = k.confirmChange(ctx, &r)
 	default:

@@ -16,6 +16,7 @@
 //
 //	former.go    notices a change, and keeps the former settings in effect for the logs
 //	unset.go     makes a key that is absent at a startup a hold
+//	peers.go     takes over what other brokers know, for a new replica
 //	hide.go      applies the current settings at each retention check, by hiding records from clients
 //	release.go   deletes hidden records when the controller has ended their period
 //

@@ -70,11 +70,12 @@ func (v *formerView) shortening(t *metadata.Topic) *ownership.Shortening {
 
 // former returns the settings from before the changes that concern a topic, or nil.
 func (v *formerView) former(t *metadata.Topic) config.Retention {
+	// The hidden records may be those of an earlier change.
+	former := v.keepingHidden(t)
 	if s := v.shortening(t); s != nil {
-		return s.Former.Merged(v.keepingHidden(t))
+		return former.Merged(s.Former)
 	}
-	// A replica that was added after the change has not noticed it.
-	return v.keepingHidden(t)
+	return former
 }
 
 // Former returns what the log directories must store, so that a restart changes nothing.
@@ -130,6 +131,9 @@ func (k *Keeper) Notice(d *metadata.Delta) {
 	v.image = d.After
 	v.config = k.o.Settings.Now()
 	v.hidden = before.hidden.At(d.After)
+	if k.gainsReplica(d) {
+		defer k.askPeersSoon()
+	}
 	if len(d.Configs) == 0 {
 		k.former.view.Store(&v)
 		return
@@ -164,7 +168,9 @@ func (k *Keeper) compare(v *formerView, t *metadata.Topic, earlier *ownership.Sh
 	delete(v.Topics, t.Name)
 	now := v.requested(t.Name)
 	s := ownership.Shortening{TopicID: t.ID, Former: previous}
-	if earlier != nil && earlier.TopicID == t.ID {
+	isChange := previous.ExpiresLess(now) || previous.CompactsLess(now)
+	// A change that has stood for a grace period was meant, so undoing a later one must not undo it too.
+	if earlier != nil && earlier.TopicID == t.ID && (!isChange || k.o.Now().UnixMilli() < earlier.Recent) {
 		s = *earlier
 		s.Former = earlier.Former.Merged(previous)
 	}
@@ -177,8 +183,9 @@ func (k *Keeper) compare(v *formerView, t *metadata.Topic, earlier *ownership.Sh
 	if !ok {
 		return
 	}
-	if previous.ExpiresLess(now) || previous.CompactsLess(now) {
+	if isChange {
 		s.Ends = k.logEnds(t)
+		s.Recent = k.o.Now().Add(grace).UnixMilli()
 	}
 	switch {
 	case !compactsMore:

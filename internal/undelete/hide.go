@@ -26,9 +26,8 @@ const startsMax = 2000
 // when ctx ends.
 func (k *Keeper) RunRetention(ctx context.Context) {
 	k.checkUnknown(k.former.view.Load())
-	compared := k.compareWithPeers(ctx)
-	for k.awaitCheck(ctx, !compared) {
-		compared = compared || k.compareWithPeers(ctx)
+	k.askPeersSoon()
+	for k.awaitCheck(ctx) {
 		v := k.former.view.Load()
 		k.checkUnknown(v)
 		if err := k.hideExpired(ctx, v); err != nil && ctx.Err() == nil {
@@ -38,11 +37,15 @@ func (k *Keeper) RunRetention(ctx context.Context) {
 	}
 }
 
-// awaitCheck waits until there is work and the next retention check is due. It returns false when ctx ends.
-func (k *Keeper) awaitCheck(ctx context.Context, hasWork bool) bool {
+// awaitCheck waits until there is work and the next retention check is due, and meanwhile asks the other brokers if that
+// is needed. It returns false when ctx ends.
+func (k *Keeper) awaitCheck(ctx context.Context) bool {
 	for {
+		if k.mustAskPeers.Swap(false) && !k.askPeers(ctx) {
+			k.mustAskPeers.Store(true)
+		}
 		var due <-chan time.Time
-		if v := k.former.view.Load(); len(v.Topics)+len(v.hidden.Topics) > 0 || v.Unknown || hasWork {
+		if v := k.former.view.Load(); len(v.Topics)+len(v.hidden.Topics) > 0 || v.Unknown || k.mustAskPeers.Load() {
 			due = time.After(k.untilCheck())
 		}
 		select {

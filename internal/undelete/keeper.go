@@ -56,6 +56,7 @@ type Keeper struct {
 	former       formerSettings
 	review       chan struct{} // capacity 1; signals a change of former
 	keepsExpired atomic.Bool   // see checkUnknown
+	mustAskPeers atomic.Bool   // see askPeers
 	// releasing has the logs with segments below an offset that the controller has released. It belongs to Run.
 	releasing map[*commitlog.Log]int64
 }

@@ -97,6 +97,9 @@ func (k *Keeper) listRecords(ctx context.Context) (response undeletion.Response,
 		return response, err
 	}
 	response.Records, response.Silent = k.collectRecords(ctx, img, undeletion.Request{})
+	if _, err := undeletestate.RecordsGrace(img, nil); err != nil {
+		response.Disabled = err.Error()
+	}
 	return response, nil
 }
 

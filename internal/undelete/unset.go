@@ -12,7 +12,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
@@ -59,27 +58,10 @@ func (k *Keeper) holdAbsent(v *formerView, last *ownership.Applied, foreign bool
 	}
 }
 
-// compareWithPeers holds the defaults that only other brokers have. A new or emptied broker has no former ones, and as
-// a leader it would delete the records of all replicas. It reports whether the comparison is complete.
-func (k *Keeper) compareWithPeers(ctx context.Context) (done bool) {
-	img := k.former.view.Load().image
-	// Without a grace period, the other brokers may be of a kind that does not know the request.
-	if _, err := undeletestate.RecordsGrace(img, nil); err != nil || len(img.Brokers()) == 1 {
-		return true
-	}
-	for _, r := range k.askAll(ctx, img, undeletion.Request{Action: undeletion.SurveyDefaults}) {
-		if r.err == nil && r.Defaults != nil && r.broker.ID != k.o.NodeID {
-			k.holdDefaultsOf(r.Defaults)
-			done = true
-		}
-	}
-	return done
-}
-
 // holdDefaultsOf holds the defaults of another broker that this one lacks, if any topic inherits them.
-func (k *Keeper) holdDefaultsOf(peer *undeletion.Defaults) {
+func (k *Keeper) holdDefaultsOf(peer *undeletion.Settings) {
 	v := k.former.view.Load()
-	absent := v.config.AbsentSince(peer.Topic, peer.Given)
+	absent := v.config.AbsentSince(peer.Defaults, peer.Given)
 	if !v.isHeldBy(absent) {
 		return
 	}
@@ -90,12 +72,6 @@ func (k *Keeper) holdDefaultsOf(peer *undeletion.Defaults) {
 		k.setHeld(v, values)
 	})
 	k.logUnset()
-}
-
-// describeDefaults serves compareWithPeers. It leaves out held values, so that a hold does not cause others.
-func (k *Keeper) describeDefaults() *undeletion.Defaults {
-	c := k.o.Settings.Now().WithHeld(nil)
-	return &undeletion.Defaults{Topic: c.Topic(nil).Retention(), Given: c.GivenRetention()}
 }
 
 // releaseUnneeded ends the hold of the defaults that have been set since, or that no topic needs any more.

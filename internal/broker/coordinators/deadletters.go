@@ -58,7 +58,13 @@ func (cs *Set) ReadDeadLetters(p topic.Partition, offset int64) ([]byte, error) 
 		return nil, fmt.Errorf("%w: %v", deadletter.ErrUnavailable, err)
 	}
 	q := reader.Query{Offset: offset, MaxBytes: deadLetterReadBytes, First: segment.WholeFirst}
-	read, err := partition.ReadWaiting(context.Background(), log, q, time.Now().Add(deadLetterReadWait))
+	var read commitlog.ReadResult
+	if offset < partition.HiddenBelow() {
+		// Only consumers have lost the record. If it is remote, the letter waits for the end of its grace period.
+		read, err = log.Read(offset, q.MaxBytes, q.Isolation, q.First)
+	} else {
+		read, err = partition.ReadWaiting(context.Background(), log, q, time.Now().Add(deadLetterReadWait))
+	}
 	defer read.Slice.Release()
 	set := make([]byte, read.Slice.Size())
 	if len(set) > 0 {

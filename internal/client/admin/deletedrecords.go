@@ -9,14 +9,15 @@ import (
 
 // DeletedRecords lists the topics whose former settings the brokers still apply, so that a change can be undone.
 type DeletedRecords struct {
-	Topics []undeletion.Records
-	Silent []int32 // brokers that have not responded, and may know of further changes
+	Topics   []undeletion.Records
+	Silent   []int32 // brokers that have not responded, and may know of further changes
+	Disabled string  // why the records that are deleted now have no grace period
 }
 
 // ListDeletedRecords returns the topics that the user may describe.
 func (c *Client) ListDeletedRecords(ctx context.Context) (DeletedRecords, error) {
 	response, err := c.callDeleted(ctx, undeletion.Request{Action: undeletion.ListRecords})
-	return DeletedRecords{Topics: response.Records, Silent: response.Silent}, err
+	return DeletedRecords{Topics: response.Records, Silent: response.Silent, Disabled: response.Disabled}, err
 }
 
 // UndeleteRecords undoes the change of a topic's settings, and brings back the records that it has deleted. It returns

@@ -35,6 +35,9 @@ type DeletionPlan struct {
 	Warning    string           `json:"warning,omitempty"` // about a position that may not be meant
 
 	topicIDs topicIDs
+	// passed has the positions that the log start offset has passed already. The broker gets them too, because it may keep
+	// those records for a grace period.
+	passed map[topic.Partition]int64
 }
 
 // Offsets returns the number of offsets that the plan deletes. Transaction markers and compacted records have offsets too.
@@ -90,7 +93,7 @@ func (c *Client) planDeletion(ctx context.Context, selected []Selection, positio
 	if err != nil {
 		return nil, err
 	}
-	plan, now, emptied := &DeletionPlan{topicIDs: s.topicIDs}, time.Now(), 0
+	plan, now, emptied := &DeletionPlan{topicIDs: s.topicIDs, passed: map[topic.Partition]int64{}}, time.Now(), 0
 	for _, p := range s.partitions {
 		id := partitionID(p)
 		start, end, at := starts[id], ends[id], position(id)
@@ -101,6 +104,12 @@ func (c *Client) planDeletion(ctx context.Context, selected []Selection, positio
 			return nil, fmt.Errorf("%v: offset %d is past the end of the partition, which is %d; use `--before end` to delete all records", id, at.offset, end)
 		}
 		plan.Partitions = append(plan.Partitions, RecordDeletion{id, start, max(start, min(end, at.Resolve(start, end, times[id]))), end})
+		switch {
+		case at.kind == atOffset && at.offset > 0 && at.offset <= start:
+			plan.passed[id] = at.offset
+		case at.kind == beforeEnd && at.offset == 0 && start > 0 && start == end:
+			plan.passed[id] = end
+		}
 		if at.inFuture(now) && times[id] < 0 {
 			emptied++
 		}
@@ -146,6 +155,8 @@ func (c *Client) DeleteRecords(ctx context.Context, plan *DeletionPlan) (err err
 	for _, d := range plan.Partitions {
 		if d.NewStart != d.OldStart {
 			pending[d.Partition] = d.NewStart
+		} else if offset, ok := plan.passed[d.Partition]; ok {
+			pending[d.Partition] = offset
 		}
 	}
 	began := time.Now()

@@ -8,11 +8,7 @@ func (c *Client) GraceAdvice(ctx context.Context, f *Forecast) string {
 	if !f.MayExpire() && !f.MayCompact() {
 		return ""
 	}
-	l, err := c.ListDeletedTopics(ctx)
-	if err != nil || l.Disabled != "" {
-		return ""
-	}
-	if _, err := c.ListDeletedRecords(ctx); err != nil { // an earlier release keeps only deleted topics
+	if l, err := c.ListDeletedRecords(ctx); err != nil || l.Disabled != "" {
 		return ""
 	}
 	if !f.MayExpire() {

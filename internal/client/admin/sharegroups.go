@@ -212,7 +212,11 @@ func (c *Client) prepareShareGroup(ctx context.Context, id string, topics []stri
 	unstarted := slices.DeleteFunc(slices.Clone(g.Partitions), func(p *GroupPartition) bool { return p.Committed >= 0 })
 	if from == nil {
 		if len(g.Members) == 0 { // otherwise the leaders may have chosen start offsets that they have not stored yet
-			start.Skipped, err = c.skippedOffsets(ctx, id, unstarted)
+			// A partition that is added to a topic which the group reads starts at its beginning.
+			isAdded := func(p *GroupPartition) bool {
+				return slices.ContainsFunc(g.Partitions, func(o *GroupPartition) bool { return o.Committed >= 0 && o.Topic == p.Topic })
+			}
+			start.Skipped, err = c.skippedOffsets(ctx, id, slices.DeleteFunc(unstarted, isAdded))
 		}
 		return start, err
 	}

@@ -26,7 +26,7 @@ const (
 	PurgeRecords    Action = "purge-records"
 	SurveyRecords   Action = "survey-records"  // between brokers: describe the changes that the broker has noticed
 	ConfirmChange   Action = "confirm-change"  // between brokers: apply the current settings of a topic
-	SurveyDefaults  Action = "survey-defaults" // between brokers: describe the broker's default retention
+	SurveySettings  Action = "survey-settings" // between brokers: describe the retention that the broker applies
 )
 
 // A Request concerns all topics for List, ListRecords and SurveyRecords, and otherwise the one that has both the name
@@ -50,13 +50,24 @@ type Response struct {
 	Logs      []Log      `json:"logs,omitempty"`
 	Records   []Records  `json:"records,omitempty"` // ordered by topic
 	Silent    []int32    `json:"silent,omitempty"`  // the brokers whose part of Records is unknown
-	Defaults  *Defaults  `json:"defaults,omitempty"`
+	Settings  *Settings  `json:"settings,omitempty"`
+	Disabled  string     `json:"disabled,omitempty"` // for ListRecords: why records that are deleted now have no grace period
 }
 
-// Defaults is the default retention of a broker.
-type Defaults struct {
-	Topic map[string]string `json:"topic"` // what topics inherit
-	Given map[string]string `json:"given"` // the keys of its configuration file that decide this
+// Settings describes the retention that a broker applies.
+type Settings struct {
+	Defaults map[string]string `json:"defaults"` // what topics inherit
+	Given    map[string]string `json:"given"`    // the keys of its configuration file that decide this
+	Changes  []Change          `json:"changes,omitempty"`
+}
+
+// A Change is a change of a topic's settings that deletes more records; see ownership.Shortening.
+type Change struct {
+	TopicID        uuid.UUID         `json:"topicId"`
+	Former         map[string]string `json:"former"`
+	Recent         int64             `json:"recent"`
+	Ends           map[int32]int64   `json:"ends"`
+	CompactionFrom int64             `json:"compactionFrom,omitempty"`
 }
 
 // Records describes what a changed setting deletes from a topic, and what the brokers still keep of that.

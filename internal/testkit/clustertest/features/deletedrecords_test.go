@@ -199,7 +199,13 @@ func TestDeleteRecordsPassesHiddenRecords(t *testing.T) {
 		s.Write("t", "a", "b", "c")
 		s.SetTopicConfig("t", "retention.ms", "1000")
 		time.Sleep(oneCheck)
-		s.Must(s.DeleteBefore("t", 1))
+		s.Must(s.Command(func(c *admin.Client) error {
+			plan, err := c.PlanDeleteRecordsAt(s.Context(), harness.OffsetOfT(1))
+			if err == nil {
+				err = c.DeleteRecords(s.Context(), plan)
+			}
+			return err
+		}))
 		time.Sleep(oneCheck)
 		wantStart(s, 3)
 		s.Want("offsets", deletedRecords(s)[0].Offsets, 2)
@@ -260,10 +266,13 @@ func TestBackupFollowsUndeletedRecords(t *testing.T) {
 		s.SetTopicConfig("t", "retention.ms", "1000")
 		time.Sleep(oneCheck)
 		s.BackUp(backups)
+		_, err := restoreAs(s, backups, "t", ".emptied")
+		s.Must(err)
+		s.Want("restored records", s.Committed("t.emptied"), "")
 		undeleteRecords(s, "t")
 		s.Write("t", "c")
 		s.BackUp(backups)
-		_, err := restoreAs(s, backups, "t", ".old")
+		_, err = restoreAs(s, backups, "t", ".old")
 		s.Must(err)
 		s.Want("restored records", s.Committed("t.old"), "a b c")
 	})
@@ -479,5 +488,41 @@ func TestNewBrokerTakesTheRetentionOfOthers(t *testing.T) {
 		s.SetConfig(kmsg.ConfigResourceTypeBroker, "", "log.retention.ms", "-1")
 		time.Sleep(oneCheck)
 		s.WantHolds()
+	})
+}
+
+func TestMovedReplicaKeepsTheFormerSettings(t *testing.T) {
+	row := func(key, value string, then func(*harness.Site)) {
+		t.Run(key, func(t *testing.T) {
+			harness.WithGracePeriod(t, 3, shortGrace, func(s *harness.Site) {
+				s.CreateTopic("t", 1)
+				s.SetTopicConfig("t", "segment.ms", "1000")
+				writeKeyed(s, "a", "b", "c")
+				s.SetTopicConfig("t", key, value)
+				s.Must(s.Reassign(1, "t", []int32{2}))
+				s.AwaitLeader(1, "t", 2, time.Minute)
+				writeKeyed(s, "d")
+				time.Sleep(time.Minute + filesGone)
+				then(s)
+				s.Want("records", s.Committed("t"), "a b c d")
+			})
+		})
+	}
+	row("cleanup.policy", "compact", func(*harness.Site) {})
+	row("retention.ms", "60000", func(s *harness.Site) {
+		wantStart(s, 4)
+		undeleteRecords(s, "t")
+	})
+}
+
+func TestUndeleteRecordsKeepsEarlierChanges(t *testing.T) {
+	harness.WithGracePeriod(t, 1, shortGrace, func(s *harness.Site) {
+		s.Create("t", 1, "cleanup.policy=compact")
+		writeKeyed(s, "a")
+		s.SetTopicConfig("t", "cleanup.policy", "delete")
+		time.Sleep(grace + oneCheck)
+		s.SetTopicConfig("t", "retention.ms", "1000")
+		time.Sleep(oneCheck)
+		s.Want("configs", deletedRecords(s)[0].Configs, "map[retention.ms:604800000]")
 	})
 }
