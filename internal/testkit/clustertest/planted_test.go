@@ -69,7 +69,7 @@ func clusterGroups() (groups []planted.Group) {
 	find("disks", data, "TestFlushMessagesSyncsEach", "followers skip their syncs",
 		change("replica/followersync.go", "_, due := log.FlushDue(w.Offset)", "due := false"))
 	find("disks", data, "TestFlushMessages", "high watermark passes unflushed records",
-		change("replica/flush.go", "return min(replicated, synced)\n", "return replicated\n"))
+		change("replica/flush.go", "return min(replicated, synced)\n", "return max(replicated, min(replicated, synced))\n"))
 	find("disks", data, "TestFlushMessagesSyncsRecovered", "recovered records are not synced",
 		change("storage/commitlog/load.go", "l.FlushDue(r.End); due {", "l.FlushDue(r.End); due && false {"))
 	find("disks", data, "TestHangingSync", "a request waits for a sync on a former leader",
