@@ -22,8 +22,9 @@ type deletedRecords struct {
 
 // A recordsChange is what undelete-records and purge-records differ in.
 type recordsChange struct {
-	applies      func(undeletion.Records) bool // nil stands for all topics
-	advice       string                        // for after a change of any records
+	applies      func(undeletion.Records) bool     // nil stands for all topics
+	advice       string                            // for after a change of any records
+	warn         func(*call, []undeletion.Records) // runs before the plan is shown; may be nil
 	plan, result func(undeletion.Records) string
 	apply        func(*admin.Client, context.Context, undeletion.Records) (undeletion.Records, error)
 }
@@ -40,6 +41,7 @@ Groups that have skipped the records stay where they are; see "gregor groups res
 		Example: "  gregor topics undelete-records orders\n  gregor topics undelete-records --regex '.*' --dry-run",
 	}, recordsChange{
 		applies: undeletion.Records.CanUndo,
+		warn:    warnOfSkippingGroups,
 		plan:    render.UndeleteRecordsPlan,
 		result:  render.UndeletedRecords,
 		apply:   (*admin.Client).UndeleteRecords,
@@ -66,6 +68,9 @@ func (change recordsChange) run(c *call) error {
 	topics, failures := change.selectTopics(c)
 	if len(topics) == 0 {
 		return failures
+	}
+	if change.warn != nil {
+		change.warn(c, topics)
 	}
 	var plan []deletedRecords
 	for _, t := range topics {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // grow raises the partition count of t, and writes five records to each of its partitions from first on.
@@ -93,6 +94,53 @@ func TestGroupWithoutCommitsRestartsAtTheEnd(t *testing.T) {
 			f.equal(f.countRead(opts...), 0)
 		})
 	}
+}
+
+func TestShareGroupExpectsToReadAnAddedPartition(t *testing.T) {
+	withCluster(t, 1, "share.coordinator.state.topic.num.partitions=1", func(f *fixture) {
+		f.createTopic("t", 1, 1)
+		f.commit("g", "t", admin.ResetOptions{To: f.to("end").To, Share: true})
+		f.grow(1, 2)
+		start, err := f.admin.PrepareShareGroup(f.Context(), "g", []string{"t"}, nil)
+		f.must(err)
+		f.equal(start, admin.ShareStart{})
+		f.equal(f.countRead(kgo.ShareGroup("g")), 5)
+	})
+}
+
+func TestUndeletedTopicKeepsItsAddedPartitions(t *testing.T) {
+	withCluster(t, 1, "gregor.undelete.grace.ms=3600000", func(f *fixture) {
+		f.createTopic("t", 2, 1)
+		f.commit("early", "t:0", f.to("end"))
+		f.grow(1, 3)
+		f.commit("late", "t:0", f.to("end"))
+		f.must(errorOf(f.admin.DeleteTopics(f.Context(), "t")))
+		f.settle()
+		deleted, err := f.admin.FindDeletedTopic(f.Context(), "t", uuid.Zero)
+		f.must(err)
+		f.must(errorOf(f.admin.UndeleteTopic(f.Context(), deleted, "", false)))
+		f.settle()
+		f.equal(f.countRead(kgo.ConsumerGroup("early")), 5) // not those of partition 1, which the topic always had
+		f.equal(f.countRead(kgo.ConsumerGroup("late")), 0)
+	})
+}
+
+func TestGroupsPastDeletedRecords(t *testing.T) {
+	withCluster(t, 1, "", func(f *fixture) {
+		f.createTopic("t", 1, 1)
+		f.produce("t", 10, 1)
+		f.commit("waiting", "t", f.to("2"))
+		f.commit("running", "t", f.to("2"))
+		f.commit("past", "t", f.to("7"))
+		groups, err := f.admin.GroupsPastDeletedRecords(f.Context())
+		f.must(err)
+		f.equal(len(groups), 0)
+		f.deleteBefore(0, 7)
+		f.join("running", "t")
+		groups, err = f.admin.GroupsPastDeletedRecords(f.Context())
+		f.must(err)
+		f.equal(groups, map[string][]string{"t": {"past", "running"}})
+	})
 }
 
 func TestIdleGroupKeepsItsPlace(t *testing.T) {
