@@ -122,7 +122,7 @@ func restoreText(r *restore.Report) string {
 	})
 	list(len(r.Expiring), func(i int) string {
 		e := r.Expiring[i]
-		return fmt.Sprintf("expiring: %s-%d offsets %d-%d (%s, %s): %s deletes them when the new cluster starts, unless you restore with --keep-all",
+		return fmt.Sprintf("expiring: %s-%d offsets %d-%d (%s, %s): %s deletes them within a day in the new cluster, unless you restore with --keep-all",
 			e.Topic, e.Partition, e.FirstOffset, e.LastOffset, human.Count(e.Segments, "segment"), human.Bytes(e.Bytes), e.Setting)
 	})
 	var segments, aborted, interrupted int
