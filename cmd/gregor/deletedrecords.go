@@ -23,7 +23,6 @@ type deletedRecords struct {
 // A recordsChange is what undelete-records and purge-records differ in.
 type recordsChange struct {
 	applies      func(undeletion.Records) bool     // nil stands for all topics
-	advice       string                            // for after a change of any records
 	warn         func(*call, []undeletion.Records) // runs before the plan is shown; may be nil
 	plan, result func(undeletion.Records) string
 	apply        func(*admin.Client, context.Context, undeletion.Records) (undeletion.Records, error)
@@ -45,7 +44,6 @@ Groups that have skipped the records stay where they are; see "gregor groups res
 		plan:    render.UndeleteRecordsPlan,
 		result:  render.UndeletedRecords,
 		apply:   (*admin.Client).UndeleteRecords,
-		advice:  `a consumer that had not read these records may have skipped to the end; "gregor groups reset" moves its group back`,
 	}.run)
 	addChangeFlags(cmd)
 	addRegexFlag(cmd)
@@ -88,9 +86,6 @@ func (change recordsChange) run(c *call) error {
 			done = append(done, deletedRecords{result, result.ID.String()})
 		}
 		failures = errors.Join(failures, err)
-	}
-	if change.advice != "" && slices.ContainsFunc(done, func(t deletedRecords) bool { return t.Offsets > 0 }) {
-		defer c.notice(change.advice)
 	}
 	return errors.Join(failures, write(c, eachRecords(change.result), done))
 }

@@ -11,7 +11,7 @@ var _ = declare(
 	},
 	Entry{
 		Kind: StoredTag, In: "OffsetCommitValue", Number: KnownPartitionsTag,
-		Codec:   "int32, and a bool that is set if the offset stands for the log start offset",
+		Codec:   "int32, a bool that is set if the offset stands for the log start offset, and the CRC-32 of each member ID that it is stored for",
 		Purpose: "how many partitions a topic with added partitions had when the group began to use it",
 	},
 )
