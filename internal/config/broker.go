@@ -33,9 +33,10 @@ type Broker struct {
 	cluster map[string]string // dynamic values for all brokers
 	node    map[string]string // dynamic values for this broker
 
-	restored    Defaults // see Restored
-	held        Defaults // the part of static that WithHeld has added
-	ownsSchemas bool     // see WithRegistry
+	restored    Defaults          // see Restored
+	held        Defaults          // the part of static that WithHeld has added
+	file        map[string]string // static without held; see withoutHeld
+	ownsSchemas bool              // see WithRegistry
 
 	// topic holds the value of each topic key for topics that do not set it.
 	topic map[string]string
@@ -70,7 +71,7 @@ func (b *Broker) With(cluster, node map[string]string) (*Broker, []error) {
 }
 
 func (b *Broker) withUnchecked(cluster, node map[string]string) *Broker {
-	next := &Broker{static: b.static, held: b.held, tier: b.tier, tierErr: b.tierErr, ownsSchemas: b.ownsSchemas, cluster: cluster, node: node}
+	next := &Broker{static: b.static, held: b.held, file: b.file, tier: b.tier, tierErr: b.tierErr, ownsSchemas: b.ownsSchemas, cluster: cluster, node: node}
 	next.resolveTopics()
 	return next
 }

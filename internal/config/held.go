@@ -8,19 +8,24 @@ import "maps"
 // Held returns the values that WithHeld has added.
 func (b *Broker) Held() Defaults { return b.held }
 
-// WithHeld returns a copy of b with other held values. The static configuration must lack their keys.
+// WithHeld returns a copy of b with other held values, which replace those of the static configuration.
 func (b *Broker) WithHeld(values Defaults) *Broker {
 	next := *b
 	next.held = values
+	next.file = b.withoutHeld()
 	next.static = map[string]string{}
-	for name, value := range b.static {
-		if _, wasHeld := b.held[name]; !wasHeld {
-			next.static[name] = value
-		}
-	}
+	maps.Copy(next.static, next.file)
 	maps.Copy(next.static, values)
 	next.resolveTopics()
 	return &next
+}
+
+// withoutHeld returns the static configuration as it was given.
+func (b *Broker) withoutHeld() map[string]string {
+	if len(b.held) == 0 {
+		return b.static
+	}
+	return b.file
 }
 
 // GivenRetention returns the keys of the static configuration from which topics inherit their Retention.
@@ -28,8 +33,7 @@ func (b *Broker) GivenRetention() Defaults {
 	given := Defaults{}
 	for k := range retentionKeys {
 		for _, name := range synonyms(k.broker) {
-			_, isHeld := b.held[name]
-			if value, isSet := b.static[name]; isSet && !isHeld {
+			if value, isSet := b.withoutHeld()[name]; isSet {
 				given[name] = value
 			}
 		}

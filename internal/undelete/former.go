@@ -105,6 +105,7 @@ func (k *Keeper) Extend(t *metadata.Topic, c commitlog.Config) commitlog.Config 
 // retention and compaction start.
 func (k *Keeper) LoadFormer(img *metadata.Image, last *ownership.Applied, foreign bool) {
 	v := &formerView{image: img, config: k.o.Settings.Now(), hidden: undeletestate.HiddenList{}.At(img)}
+	k.isNew = last == nil
 	k.holdAbsent(v, last, foreign)
 	v.Topics = map[string]*ownership.Shortening{}
 	if last != nil {

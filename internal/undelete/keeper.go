@@ -57,6 +57,9 @@ type Keeper struct {
 	review       chan struct{} // capacity 1; signals a change of former
 	keepsExpired atomic.Bool   // see checkUnknown
 	mustAskPeers atomic.Bool   // see askPeers
+	// isNew means that the log directories had no stored settings, and that no other broker has responded yet. After
+	// LoadFormer, it belongs to RunRetention.
+	isNew bool
 	// releasing has the logs with segments below an offset that the controller has released. It belongs to Run.
 	releasing map[*commitlog.Log]int64
 }

@@ -33,6 +33,7 @@ func (k *Keeper) askPeersSoon() {
 
 // askPeers takes over the settings of the other active brokers. It returns false if none of them has responded.
 func (k *Keeper) askPeers(ctx context.Context) (done bool) {
+	defer func() { k.isNew = k.isNew && !done }()
 	img := k.former.view.Load().image
 	// Without a grace period, the other brokers may be of a kind that does not know the request.
 	if _, err := undeletestate.RecordsGrace(img, nil); err != nil || len(img.Brokers()) == 1 {

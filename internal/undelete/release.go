@@ -132,8 +132,12 @@ func (k *Keeper) shortDirOf(v *formerView, t *metadata.Topic, short map[string]b
 		if log == nil || !short[k.o.Logs.DirOf(log)] {
 			continue
 		}
-		// Remote records take no space here.
-		if start, _ := log.ExpiredUnder(&requested, k.o.Now()); start > log.Offsets().LocalStart() {
+		// Remote records take no space here, and hidden ones give way in the order of their periods.
+		covered := log.Offsets().LocalStart()
+		if h := v.hidden.Topics[t.ID][n]; h != nil {
+			covered = max(covered, h.Start())
+		}
+		if start, _ := log.ExpiredUnder(&requested, k.o.Now()); start > covered {
 			return k.o.Logs.DirOf(log)
 		}
 	}

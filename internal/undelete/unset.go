@@ -61,7 +61,12 @@ func (k *Keeper) holdAbsent(v *formerView, last *ownership.Applied, foreign bool
 // holdDefaultsOf holds the defaults of another broker that this one lacks, if any topic inherits them.
 func (k *Keeper) holdDefaultsOf(peer *undeletion.Settings) {
 	v := k.former.view.Load()
-	absent := v.config.AbsentSince(peer.Defaults, peer.Given)
+	given := peer.Given
+	if k.isNew {
+		// A value in the file of a new broker is no change that somebody has made. It is often Kafka's stock value.
+		given = v.config.GivenRetention()
+	}
+	absent := v.config.AbsentSince(peer.Defaults, given)
 	if !v.isHeldBy(absent) {
 		return
 	}

@@ -24,5 +24,5 @@ func (c *Client) GraceAdvice(ctx context.Context, f *Forecast) string {
 	if len(names) == 1 && f.Incomplete == nil {
 		name = names[0]
 	}
-	return `"gregor topics undelete-records ` + name + `" brings the records back during the grace period, by default one hour`
+	return `"gregor topics undelete-records ` + name + `" brings the records back during the grace period, by default one hour, unless disk space is short`
 }

@@ -476,19 +476,28 @@ func TestAbsentRetentionBehindAnotherUnit(t *testing.T) {
 }
 
 func TestNewBrokerTakesTheRetentionOfOthers(t *testing.T) {
-	harness.WithGracePeriod(t, 3, shortGrace+"log.retention.ms=-1", func(s *harness.Site) {
-		s.Create("t", 1)
-		s.Write("t", "a")
-		lacksKey := func(setting string) bool { return strings.HasPrefix(setting, "log.retention.ms") }
-		s.Configure(slices.DeleteFunc(slices.Clone(s.Brokers), lacksKey), 4)
-		s.Start(4)
-		time.Sleep(oneCheck)
-		s.Want("nodes of the hold", s.WantHolds("retention-unset cluster")[0].Nodes, "[4]")
-		s.Want("retention.ms", s.DescribeConfig(4, 9092, kmsg.ConfigResourceTypeTopic, "t", "retention.ms"), "-1")
-		s.SetConfig(kmsg.ConfigResourceTypeBroker, "", "log.retention.ms", "-1")
-		time.Sleep(oneCheck)
-		s.WantHolds()
-	})
+	for _, own := range []string{"", "log.retention.hours=168", "log.retention.ms=5000"} {
+		t.Run(own, func(t *testing.T) {
+			harness.WithGracePeriod(t, 3, shortGrace+"log.retention.hours=2160", func(s *harness.Site) {
+				s.Create("t", 1)
+				s.Write("t", "a")
+				isRetention := func(setting string) bool { return strings.HasPrefix(setting, "log.retention.hours") }
+				s.Configure(append(slices.DeleteFunc(slices.Clone(s.Brokers), isRetention), strings.Fields(own)...), 4)
+				s.Start(4)
+				time.Sleep(oneCheck)
+				s.Want("nodes of the hold", s.WantHolds("retention-unset cluster")[0].Nodes, "[4]")
+				retention := func() string { return s.DescribeConfig(4, 9092, kmsg.ConfigResourceTypeTopic, "t", "retention.ms") }
+				s.Want("retention.ms", retention(), "7776000000")
+				s.Must(s.Reassign(1, "t", []int32{4}))
+				s.AwaitLeader(1, "t", 4, time.Minute)
+				s.Stop(4)
+				s.Start(4)
+				time.Sleep(oneCheck)
+				s.Must(s.TryAccept("retention-unset cluster"))
+				s.Want("retention.ms", retention(), map[bool]string{true: "5000", false: "604800000"}[own == "log.retention.ms=5000"])
+			})
+		})
+	}
 }
 
 func TestMovedReplicaKeepsTheFormerSettings(t *testing.T) {
