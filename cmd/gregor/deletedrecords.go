@@ -102,6 +102,7 @@ func (change recordsChange) selectTopics(c *call) (selected []undeletion.Records
 	case len(l.Silent) > 0:
 		c.warn(fmt.Sprintf("the brokers %v do not respond, and may know of further changes", l.Silent))
 	}
+	all := slices.Clone(l.Topics)
 	if change.applies != nil {
 		l.Topics = slices.DeleteFunc(l.Topics, func(t undeletion.Records) bool { return !change.applies(t) })
 	}
@@ -114,8 +115,11 @@ func (change recordsChange) selectTopics(c *call) (selected []undeletion.Records
 			selected = append(selected, l.Topics[i])
 			continue
 		}
-		failures = errors.Join(failures, admin.AbsentError(fmt.Sprintf(
-			"topic %s has no deleted records in a grace period; see gregor topics list --deleted", name)))
+		why := "see gregor topics list --deleted"
+		if slices.ContainsFunc(all, func(t undeletion.Records) bool { return t.Topic == name && !t.Compaction.IsZero() }) {
+			why = "its compaction is still waiting, and gregor cluster health shows how to set the former configs"
+		}
+		failures = errors.Join(failures, admin.AbsentError(fmt.Sprintf("topic %s has no deleted records in a grace period; %s", name, why)))
 	}
 	return selected, c.skipAbsent(failures)
 }

@@ -60,6 +60,10 @@ func hideRecords(img *metadata.Image, report *undeletestate.TopicStarts, now tim
 	if err != nil {
 		return nil // the leader will see that too, and apply the settings itself
 	}
+	shared := lastPeriod(img, t)
+	if slices.ContainsFunc(report.Starts, func(s undeletestate.Start) bool { return !s.Later }) {
+		shared = undeletestate.Period{Began: now.UnixMilli(), Expires: now.Add(grace).UnixMilli()}
+	}
 	for _, s := range report.Starts {
 		exists := s.Partition >= 0 && int(s.Partition) < len(t.Partitions)
 		if !exists || t.Partitions[s.Partition].LeaderEpoch != s.LeaderEpoch {
@@ -74,10 +78,27 @@ func hideRecords(img *metadata.Image, report *undeletestate.TopicStarts, now tim
 		}
 		h.Epoch = s.LeaderEpoch
 		h.Former = report.Former
-		addPeriod(h, s, now, grace)
+		if s.Later && !h.Kept() && shared.Expires > now.UnixMilli() {
+			// An undelete brings back all that the topic has lost meanwhile, also in a partition that was empty.
+			shared.Below = s.Offset
+			h.Periods = append(h.Periods, shared)
+		} else {
+			addPeriod(h, s, now, grace)
+		}
 		records = append(records, undeletestate.HiddenRecord(t.ID, s.Partition, h))
 	}
 	return records
+}
+
+// lastPeriod returns the period of a topic's hidden records that ends last, or the zero value.
+func lastPeriod(img *metadata.Image, t *metadata.Topic) (last undeletestate.Period) {
+	for n := range int32(len(t.Partitions)) {
+		h := undeletestate.HiddenOf(img, t.ID, n)
+		if h != nil && h.Kept() && h.Periods[len(h.Periods)-1].Expires > last.Expires {
+			last = h.Periods[len(h.Periods)-1]
+		}
+	}
+	return last
 }
 
 // addPeriod gives the records between h.Start and s.Offset a grace period.

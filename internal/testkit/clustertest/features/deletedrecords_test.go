@@ -535,3 +535,22 @@ func TestUndeleteRecordsKeepsEarlierChanges(t *testing.T) {
 		s.Want("configs", deletedRecords(s)[0].Configs, "map[retention.ms:604800000]")
 	})
 }
+
+func TestEmptyPartitionSharesTheGracePeriod(t *testing.T) {
+	harness.WithGracePeriod(t, 1, shortGrace, func(s *harness.Site) {
+		s.Create("t", 2)
+		write := func(partition int32) {
+			client := s.Kafka(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+			defer client.Close()
+			s.Must(client.ProduceSync(s.Context(), &kgo.Record{Topic: "t", Partition: partition}).FirstErr())
+		}
+		write(0)
+		s.SetTopicConfig("t", "retention.ms", "1000")
+		time.Sleep(oneCheck)
+		write(1)
+		time.Sleep(oneCheck)
+		s.Want("offsets", deletedRecords(s)[0].Offsets, 2)
+		time.Sleep(grace)
+		s.Want("topics with deleted records", len(deletedRecords(s)), 0)
+	})
+}
