@@ -269,6 +269,9 @@ func (r *run) restore() error {
 		return err
 	}
 	r.killPrograms()
+	if err := r.removeMembers(); err != nil { // the restore rejects groups whose members subscribe to its topics
+		return err
+	}
 	backups := filepath.Join(r.dir, "backups")
 	if err := r.command("backup", "create", backups); err != nil {
 		return err

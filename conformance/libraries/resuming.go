@@ -112,7 +112,7 @@ func (r *run) readAndStop(count int32) error {
 		return err
 	}
 	r.killPrograms()
-	return r.removeMembers()
+	return r.removeMembers(resumingGroups()...)
 }
 
 // write appends ten records to each of the first count partitions of the topics.
@@ -152,10 +152,10 @@ func (r *run) awaitCommits() error {
 	})
 }
 
-// removeMembers saves the wait for the sessions of the killed members.
-func (r *run) removeMembers() error {
+// removeMembers saves the wait for the sessions of the killed members. Without names, it takes all groups.
+func (r *run) removeMembers(names ...string) error {
 	return r.withClient(func(ctx context.Context, client *kgo.Client) error {
-		groups, err := kadm.NewClient(client).DescribeGroups(ctx, resumingGroups()...)
+		groups, err := kadm.NewClient(client).DescribeGroups(ctx, names...)
 		for _, g := range groups {
 			if g.State == "Empty" {
 				continue
