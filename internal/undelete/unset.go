@@ -16,8 +16,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
 
-// Nobody has asked for a shorter retention that comes from a key which is absent at a startup. The broker keeps applying
-// the former value, and reports that as a hold. So retention goes on as before, and the disks do not fill.
+// A key that is absent at a startup is not a request for a shorter retention. The broker keeps applying the former value,
+// and reports that as a hold. Retention therefore continues as before, and the disks do not fill.
 
 // held returns the former values that stand in for absent keys.
 func (v *formerView) held() config.Defaults {
@@ -63,7 +63,7 @@ func (k *Keeper) holdDefaultsOf(peer *undeletion.Settings) {
 	v := k.former.view.Load()
 	given := peer.Given
 	if k.isNew {
-		// A value in the file of a new broker is no change that somebody has made. It is often Kafka's stock value.
+		// A shorter value on a new broker is not an operator's change of the retention. It is often Kafka's stock value.
 		given = v.config.GivenRetention()
 	}
 	absent := v.config.AbsentSince(peer.Defaults, given)

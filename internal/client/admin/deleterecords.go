@@ -104,10 +104,12 @@ func (c *Client) planDeletion(ctx context.Context, selected []Selection, positio
 			return nil, fmt.Errorf("%v: offset %d is past the end of the partition, which is %d; use `--before end` to delete all records", id, at.offset, end)
 		}
 		plan.Partitions = append(plan.Partitions, RecordDeletion{id, start, max(start, min(end, at.Resolve(start, end, times[id]))), end})
+		isEnd := at.kind == beforeEnd && at.offset == 0
+		isEmptied := start > 0 && start == end
 		switch {
 		case at.kind == atOffset && at.offset > 0 && at.offset <= start:
 			plan.passed[id] = at.offset
-		case at.kind == beforeEnd && at.offset == 0 && start > 0 && start == end:
+		case isEnd && isEmptied:
 			plan.passed[id] = end
 		}
 		if at.inFuture(now) && times[id] < 0 {
