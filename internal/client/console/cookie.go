@@ -15,7 +15,7 @@ import (
 // of a host. It has no Path, so the browser limits it to the directory of the sign-in page, including a proxy's prefix.
 func (r *request) cookie(value string) *http.Cookie {
 	name := strings.TrimSuffix("gregor-console-"+(&url.URL{Host: r.http.Host}).Port(), "-")
-	return &http.Cookie{Name: name, Value: value, HttpOnly: true, Secure: r.overTLS(), SameSite: http.SameSiteLaxMode}
+	return &http.Cookie{Name: name, Value: value, HttpOnly: true, Secure: web.OverTLS(r.http), SameSite: http.SameSiteLaxMode}
 }
 
 // cookieSession returns the session that the request's cookie names, or nil.

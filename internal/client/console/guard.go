@@ -5,7 +5,6 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -56,7 +55,7 @@ func (c *Console) checkOrigin(r *http.Request) error {
 // checkHost rejects a Host header with an unknown name. The owner of a domain could otherwise point it at the console's
 // address, and the browser would let that domain's scripts use the console (DNS rebinding).
 func (c *Console) checkHost(header string) error {
-	host := hostName(header)
+	host := web.HostName(header)
 	if hostAllowed(host, c.options.AllowedHosts) {
 		return nil
 	}
@@ -64,10 +63,10 @@ func (c *Console) checkHost(header string) error {
 		c.setting("start it with --allowed-host and that name", "add it to gregor.console.allowed.hosts"))
 }
 
-// hostAllowed reports whether a result of hostName is an IP address, a loopback name or one of the allowed names.
+// hostAllowed reports whether a result of web.HostName is an IP address, a loopback name or one of the allowed names.
 func hostAllowed(host string, allowed []string) bool {
 	_, err := netip.ParseAddr(host)
-	return err == nil || isLoopback(host) || host != "" && slices.ContainsFunc(allowed, func(name string) bool { return hostName(name) == host })
+	return err == nil || web.IsLoopback(host) || host != "" && slices.ContainsFunc(allowed, func(name string) bool { return web.HostName(name) == host })
 }
 
 // GuardHosts applies the rule of checkHost to the requests of browsers to another handler of a broker. Other clients may use any name.
@@ -76,7 +75,7 @@ func GuardHosts(node web.ConsoleNode, next http.Handler) http.Handler {
 	allowed := allowedHosts(node)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		browser := r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != "" || r.Referer() != "" || strings.HasPrefix(r.UserAgent(), "Mozilla/")
-		host := hostName(r.Host)
+		host := web.HostName(r.Host)
 		if browser && !hostAllowed(host, allowed) {
 			http.Error(w, fmt.Sprintf("browsers may not use the host name %.255q: add it to gregor.console.allowed.hosts", host), http.StatusForbidden)
 			return
@@ -94,38 +93,4 @@ func CheckAllowedHost(name string) error {
 		return fmt.Errorf("%q: want a host name without a scheme, a port or a wildcard, such as kafka.example.org", name)
 	}
 	return nil
-}
-
-// hostName returns the canonical form of the name or address in a Host header.
-func hostName(header string) string {
-	return strings.TrimSuffix(strings.ToLower((&url.URL{Host: header}).Hostname()), ".")
-}
-
-func isLoopback(host string) bool {
-	addr, _ := netip.ParseAddr(host)
-	return addr.IsLoopback() || host == "localhost" || strings.HasSuffix(host, ".localhost")
-}
-
-// overTLS reports whether the browser uses HTTPS, to the console or to a proxy. If a proxy names the browser's scheme,
-// its own connection to the console does not count.
-func (r *request) overTLS() bool {
-	schemes := web.ForwardingOf(r.http).Schemes
-	if schemes == nil {
-		return r.http.TLS != nil
-	}
-	return !slices.ContainsFunc(schemes, func(scheme string) bool { return scheme != "https" })
-}
-
-// confidential reports whether the browser's traffic is encrypted or goes to its own machine, as with an SSH tunnel or
-// a container's published port. It trusts the headers, because a client that falsifies them exposes only its own traffic.
-//
-// Proxies often replace Host with the console's own address, so a proxy must also say that the browser is on loopback.
-func (r *request) confidential() bool {
-	f := web.ForwardingOf(r.http)
-	hosts := f.Hosts
-	if hosts == nil {
-		hosts = []string{r.http.Host}
-	}
-	remote := slices.ContainsFunc(hosts, func(host string) bool { return !isLoopback(hostName(host)) })
-	return r.overTLS() || !remote && (!f.Proxied || f.FromLoopback())
 }

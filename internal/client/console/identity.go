@@ -157,18 +157,11 @@ func deniedByNode(err error) error {
 
 // checkTransport rejects a request whose connection is less protected than the identity's connections to the brokers.
 func (r *request) checkTransport(who identity) error {
-	if who.plaintext || r.confidential() {
+	if who.plaintext {
 		return nil
 	}
-	const risk = "so credentials and records could be read on the network"
-	switch f := web.ForwardingOf(r.http); {
-	case f.Schemes != nil:
-		return errorf(http.StatusForbidden, "a proxy says that this connection is not encrypted, %s: use HTTPS to the proxy", risk)
-	case f.Proxied:
-		return errorf(http.StatusForbidden, "this request has come through a proxy or with HTTP/1.0, and is not encrypted as far as the console can tell, %s: "+
-			"use HTTPS to the proxy, and make it send X-Forwarded-Proto and X-Forwarded-For", risk)
+	if err := web.CheckTransport(r.http, r.console.setting("", "gregor.http.tls")); err != nil {
+		return &statusError{err, http.StatusForbidden}
 	}
-	return errorf(http.StatusForbidden, "this connection is not encrypted, %s: %s", risk,
-		r.console.setting("use an SSH tunnel, or a proxy with HTTPS that sends X-Forwarded-Proto",
-			"set gregor.http.tls=true, or use an SSH tunnel or a proxy with HTTPS that sends X-Forwarded-Proto"))
+	return nil
 }

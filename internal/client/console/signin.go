@@ -78,7 +78,7 @@ func (r *request) useLink(token string) error {
 	if err == nil {
 		err = r.startSession(who)
 	}
-	if err != nil && r.confidential() { // otherwise the token may have been read on the network
+	if err != nil && web.Confidential(r.http) { // otherwise the token may have been read on the network
 		restore()
 	}
 	return err
