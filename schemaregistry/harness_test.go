@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -56,7 +57,10 @@ func withStoppedNode(t *testing.T, test func(*node)) {
 			}
 			return gregor.Start(ctx, o)
 		})
-		n.Client = registrytest.New(t, "http://n1:8081", n.cluster.Dial)
+		// The client uses a forwarded port of its own machine, so it may send passwords without TLS.
+		n.Client = registrytest.New(t, "http://localhost:8081", func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return n.cluster.Dial(ctx, network, "n1:8081")
+		})
 		test(n)
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -114,37 +115,53 @@ func TestEveryRegistryRouteObeysACLs(t *testing.T) {
 	})
 }
 
-// The node's own routes know no users. The token protects all of them, and permits no change.
+// The node's own routes take no passwords. Without the token they show no name, whether or not one is set. The token permits no change.
 func TestEveryNodeRouteNeedsTheToken(t *testing.T) {
+	open := []string{"GET /{$}", "GET /health", "GET /health/live", "GET /health/in-sync", "GET /health/rejoined"}
 	withToken := map[string]int{
 		"GET /{$}": 200, "GET /metrics": 200, "GET /health": 200, "GET /health/live": 200, "GET /health/in-sync": 200, "GET /health/rejoined": 200,
 		"GET /group": 200, "GET /cluster/group": 200, "GET /shares": 200, "GET /explain/{topic}": 200,
 		"GET /tier":   404, // this node has no tier
 		"POST /clean": 403, "POST /decide": 405, "POST /diagnostics": 405, "POST /console-link": 405,
 	}
-	withRoles(t, func(n *node) {
-		const body = `{"partition":"orders-0"}`
-		c := registrytest.New(n, "http://n1:80", n.cluster.Dial).With("Content-Type", "application/json")
-		var declared, tested []string
-		for route, want := range withToken {
-			tested = append(tested, route)
-			request := strings.NewReplacer("{$}", "", "{topic}", "orders").Replace(route) + "?id=orders"
-			for _, role := range roles {
-				if got := signedIn(c, role).Do(request, body); got.Status != http.StatusUnauthorized || strings.Contains(got.Body, hidden) {
-					n.Errorf("%s as %s: got %d %.200s, want 401", route, role, got.Status, got.Body)
+	for name, token := range map[string]string{"set": "hush", "unset": ""} {
+		t.Run(name, func(t *testing.T) {
+			withRoles(t, func(n *node) {
+				const body = `{"partition":"orders-0"}`
+				c := registrytest.New(n, "http://n1:80", n.cluster.Dial).With("Content-Type", "application/json")
+				var declared, tested []string
+				for route, want := range withToken {
+					tested = append(tested, route)
+					request := strings.NewReplacer("{$}", "", "{topic}", "orders").Replace(route) + "?id=orders"
+					without := http.StatusUnauthorized
+					if slices.Contains(open, route) {
+						without = want
+					}
+					for _, role := range roles {
+						got := signedIn(c, role).Do(request, body)
+						if got.Status != without || strings.Contains(got.Body, hidden) || strings.Contains(got.Body, "orders") {
+							n.Errorf("%s as %s: got %d %.200s, want %d without names", route, role, got.Status, got.Body, without)
+						}
+						if without == http.StatusUnauthorized {
+							n.wantText(got.Body, "gregor.http.token")
+						}
+					}
+					if token == "" {
+						want = without
+					}
+					if got := c.With("Authorization", "Bearer "+token).Do(request, body); got.Status != want {
+						n.Errorf("%s with the token: got %d %.200s, want %d", route, got.Status, got.Body, want)
+					}
 				}
-			}
-			if got := c.With("Authorization", "Bearer hush").Do(request, body); got.Status != want {
-				n.Errorf("%s with the token: got %d %.200s, want %d", route, got.Status, got.Body, want)
-			}
-		}
-		constants := map[string]string{}
-		for _, m := range n.inSource("web", `(\w+Path) += "(.*?)"`) {
-			constants[m[1]] = m[2]
-		}
-		for _, m := range n.inSource("web", `\.Handle(?:Func)?\("(.*?)"\+?(\w*)`) {
-			declared = append(declared, m[1]+constants[m[2]])
-		}
-		n.checkComplete(declared, tested)
-	}, "gregor.http.token=hush")
+				constants := map[string]string{}
+				for _, m := range n.inSource("web", `(\w+Path) += "(.*?)"`) {
+					constants[m[1]] = m[2]
+				}
+				for _, m := range n.inSource("web", `\.Handle(?:Func)?\("(.*?)"\+?(\w*)(?:\+"(.*?)")?`) {
+					declared = append(declared, m[1]+constants[m[2]]+m[3])
+				}
+				n.checkComplete(declared, tested)
+			}, "gregor.http.token="+token)
+		})
+	}
 }

@@ -23,12 +23,42 @@ func TestInterBrokerUsersCannotSignIn(t *testing.T) {
 	})
 }
 
+func TestNoCredentialsOverPlainHTTP(t *testing.T) {
+	withStoppedNode(t, func(n *node) {
+		remote := registrytest.New(n, "http://n1:8081", n.cluster.Dial)
+		wantRejected := func(c registrytest.Client, remedy string) {
+			n.Helper()
+			c.WantError("GET /subjects", "", 40301, "not encrypted", remedy)
+			if challenge := c.Do("GET /subjects", "").Header.Get("WWW-Authenticate"); challenge != "" {
+				n.Errorf("the response asks for credentials: %s", challenge)
+			}
+		}
+		n.startSecured()
+		alice := basic(remote, "alice", "pw-alice")
+		wantRejected(remote, "gregor.registry.tls=true")
+		wantRejected(alice, "gregor.registry.tls=true")
+		wantRejected(basic(remote, "alice", "wrong"), "gregor.registry.tls=true")
+		wantRejected(remote.With("Authorization", "Bearer abc"), "gregor.registry.tls=true")
+		wantRejected(alice.With("X-Forwarded-Proto", "http"), "use HTTPS to the proxy")
+		wantRejected(basic(n.Client, "alice", "pw-alice").With("X-Forwarded-For", "192.0.2.1"), "make it send X-Forwarded-Proto")
+		wantPrincipal(alice.With("X-Forwarded-Proto", "https"), "User:alice")
+
+		n.startSecured("gregor.registry.anonymous=true")
+		remote.Must("GET /subjects", "")
+		wantRejected(alice, "gregor.registry.tls=true")
+
+		n.users = nil
+		n.start()
+		alice.Must("GET /subjects", "") // a cluster without users ignores the header
+	})
+}
+
 func TestExcludedAddressCannotSignIn(t *testing.T) {
 	withStoppedNode(t, func(n *node) {
 		n.startSecured("max.connections.per.ip.overrides=192.0.2.66:0")
 		alice := basic(n.Client, "alice", "pw-alice")
 		wantPrincipal(alice, "User:alice")
-		alice.With("X-Forwarded-For", "192.0.2.66").WantError("GET /subjects", "", 40101, "max.connections.per.ip")
+		alice.With("X-Forwarded-For", "192.0.2.66").With("X-Forwarded-Proto", "https").WantError("GET /subjects", "", 40101, "max.connections.per.ip")
 	})
 }
 

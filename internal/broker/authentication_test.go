@@ -206,7 +206,7 @@ func TestRenewalBehindDeferredAnswers(t *testing.T) {
 
 func TestMetricsOfSecurity(t *testing.T) {
 	runSecured(t, func(f *securedCluster) {
-		b := f.start("SASL_SSL", withAuthorizer, "super.users=User:admin;User:root", "connections.max.reauth.ms=2000", "gregor.http.listener=n1:80")
+		b := f.start("SASL_SSL", withAuthorizer, "super.users=User:admin;User:root", "connections.max.reauth.ms=2000", "gregor.http.listener=n1:80", "gregor.http.token=hush")
 		admin := kadm.NewClient(f.client(f.clientTLS(""), as("admin")))
 		_, err := admin.AlterClientQuotas(f.Context(), []kadm.AlterClientQuotaEntry{{
 			Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new("admin")}}, Ops: []kadm.AlterClientQuotaOp{{Key: "controller_mutation_rate", Value: 10}},
@@ -220,7 +220,7 @@ func TestMetricsOfSecurity(t *testing.T) {
 		f.wantText("58", f.dial(f.clientTLS("")).exchange(byPlain, password("bob", "x")))
 		synctest.Wait()
 		const of, quota = "kafka_server_socket_server_metrics_", `{quota="controller_mutation_rate",user="admin",client_id="",ip=""} `
-		scraped := f.get(b, "/metrics", "")
+		scraped := f.get(b, "/metrics", "hush")
 		for _, sample := range []string{
 			of + `successful_authentication_total{listener="L"} `, of + `failed_authentication_total{listener="L"} 1`,
 			of + `successful_reauthentication_total{listener="L"} 1`, of + `failed_reauthentication_total{listener="L"} 1`,

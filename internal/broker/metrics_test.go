@@ -18,7 +18,7 @@ func TestLagInSecuredCluster(t *testing.T) {
 			start := func(id int, user string, set ...string) *Broker {
 				entry := `org.apache.kafka.common.security.plain.PlainLoginModule required username="USER" password="pw-of-USER" user_admin="pw-of-admin" user_bob="pw-of-bob";`
 				b, err := f.tryStart(id, "SASL_SSL,C:SASL_SSL", append(set,
-					"controller.quorum.voters=1@n1:9093", "controller.listener.names=C", "inter.broker.listener.name=L", "gregor.http.listener=n{id}:80",
+					"controller.quorum.voters=1@n1:9093", "controller.listener.names=C", "inter.broker.listener.name=L", "gregor.http.listener=n{id}:80", "gregor.http.token=hush",
 					"sasl.mechanism.inter.broker.protocol=PLAIN", "sasl.mechanism.controller.protocol=PLAIN", withAuthorizer, "super.users=User:admin",
 					"listener.name.c.plain.sasl.jaas.config="+plainEntry, "listener.name.l.plain.sasl.jaas.config="+strings.ReplaceAll(entry, "USER", user))...)
 				f.Must(err)
@@ -43,9 +43,9 @@ func TestLagInSecuredCluster(t *testing.T) {
 			f.Must(client.ProduceSync(testContext(f), kgo.StringRecord("a"), kgo.StringRecord("b"), kgo.StringRecord("c")).FirstErr())
 			f.Must(kadm.NewClient(client).CommitAllOffsets(f.Context(), "g", kadm.Offsets{"t": {0: {Topic: "t", At: 1, LeaderEpoch: -1}}}))
 			for range 3 {
-				f.wantText(`kafka_consumergroup_lag{consumergroup="g",topic="t",partition="0"} 2`, f.get(coordinator, "/metrics", ""))
+				f.wantText(`kafka_consumergroup_lag{consumergroup="g",topic="t",partition="0"} 2`, f.get(coordinator, "/metrics", "hush"))
 			}
-			f.wantText("\ngregor_authorization_denied_total "+wantDenials, f.get(leader, "/metrics", ""))
+			f.wantText("\ngregor_authorization_denied_total "+wantDenials, f.get(leader, "/metrics", "hush"))
 		})
 	}
 }

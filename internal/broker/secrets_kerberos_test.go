@@ -25,7 +25,7 @@ func TestSecretsOfKerberosStayHidden(t *testing.T) {
 		file, err := keys.Marshal()
 		f.Must(err)
 		f.files.Store("keytab", file)
-		b := f.start("SASL_SSL", withAuthorizer, "super.users=User:admin", "gregor.http.listener=n1:80", "sasl.enabled.mechanisms=PLAIN,GSSAPI", "sasl.kerberos.service.name=kafka",
+		b := f.start("SASL_SSL", withAuthorizer, "super.users=User:admin", "gregor.http.listener=n1:80", "gregor.http.token=scraper", "sasl.enabled.mechanisms=PLAIN,GSSAPI", "sasl.kerberos.service.name=kafka",
 			`listener.name.l.gssapi.sasl.jaas.config=com.sun.security.auth.module.Krb5LoginModule required keyTab="keytab" principal="kafka/n1@R";`)
 		good := s.ticket(keys, time.Hour)
 		s.wantAuthentication(good, true)
@@ -34,7 +34,7 @@ func TestSecretsOfKerberosStayHidden(t *testing.T) {
 		s.wantAuthentication(s.ticket(s.newKeytab(), time.Hour), false)
 		f.files.Store("keytab", file[:len(file)-1]) // the library's error message quotes the keytab
 		s.wantAuthentication(s.ticket(keys, time.Hour), false)
-		s.captureEndpoints(b, f.client(f.clientTLS(""), as("admin")), "")
+		s.captureEndpoints(b, f.client(f.clientTLS(""), as("admin")), "scraper")
 		s.wantText(`failed_authentication_total{listener="L"} 4`, s.logged())
 		s.capturePanic(b)
 		if shown, _ := s.stopAndDump(); len(shown) > 0 {

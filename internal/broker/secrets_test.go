@@ -117,7 +117,7 @@ func TestSecretsOfStoresAndSignaturesStayHidden(t *testing.T) {
 		s.writePKCS12(store, trust)
 		public, private, _ := ed25519.GenerateKey(nil)
 		f.files.Store("/jwks", fmt.Appendf(nil, `{"keys":[{"kty":"OKP","crv":"Ed25519","x":%q}]}`, base64.RawURLEncoding.EncodeToString(public)))
-		b := f.start("SASL_SSL", withAuthorizer, "super.users=User:admin", "gregor.http.listener=n1:80", "listener.name.l.ssl.client.auth=required",
+		b := f.start("SASL_SSL", withAuthorizer, "super.users=User:admin", "gregor.http.listener=n1:80", "gregor.http.token=scraper", "listener.name.l.ssl.client.auth=required",
 			"ssl.keystore.type=PKCS12", "ssl.keystore.location=node.p12", "ssl.keystore.password="+store,
 			"ssl.truststore.type=PKCS12", "ssl.truststore.location=ca.p12", "ssl.truststore.password="+trust,
 			"sasl.enabled.mechanisms=PLAIN,OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url=file:/jwks", "sasl.oauthbearer.expected.audience=kafka", "sasl.oauthbearer.expected.issuer=idp",
@@ -141,7 +141,7 @@ func TestSecretsOfStoresAndSignaturesStayHidden(t *testing.T) {
 		f.wantText("INVALID_REQUEST", f.alter(client, 1, "ssl.truststore.password", s.newSecret()))
 		f.Must(use(store, keyPassword))
 		s.wantAuthentication(s.signed(private, 2*time.Hour), true)
-		s.captureEndpoints(b, client, "")
+		s.captureEndpoints(b, client, "scraper")
 		s.wantText(`failed_authentication_total{listener="L"} 3`, s.logged())
 		s.capturePanic(b)
 		if shown, open := s.stopAndDump(); len(shown) > 0 || len(open) < 2 {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/broker/channels"
 	"github.com/gregor-kafka/gregor/internal/broker/dircheck"
 	"github.com/gregor-kafka/gregor/internal/broker/problems"
 	"github.com/gregor-kafka/gregor/internal/config"
@@ -27,6 +28,9 @@ func CheckUpgrade(fsys vfs.FS, c *config.Broker, heap int64, report *config.Repo
 		if c.Bool(override.key) {
 			risk("%s=true %s; it is meant for one startup, so remove it", override.key, override.effect)
 		}
+	}
+	for _, text := range channels.HTTPUpgradeRisks(c) {
+		risk("%s", text)
 	}
 	if !c.IsBroker() {
 		return

@@ -276,7 +276,7 @@ func TestHTTPWithTLSAndToken(t *testing.T) {
 		}
 		c := web.NewHTTPClient(address, access)
 		defer c.Close()
-		if err := c.Get(t.Context(), "/health/live", nil); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		if err := c.Get(t.Context(), "/shares?id=g", nil); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
@@ -314,6 +314,7 @@ func TestHTTPWarnings(t *testing.T) {
 	f(":80", "has no authentication")
 	f(":80 ssl.client.auth=required", "has no authentication")
 	f(":80 gregor.http.tls=true", "has no authentication")
+	f(":80 listeners=SASL_SSL://:9092", "")
 	f(":80 gregor.http.token=x", "sent unencrypted")
 	f(":80 gregor.http.tls=true gregor.http.token=x", "")
 	f(":80 gregor.http.tls=true ssl.client.auth=required", "")

@@ -8,11 +8,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/security/certs"
+	"github.com/gregor-kafka/gregor/internal/testkit/registrytest"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
 
@@ -103,4 +105,38 @@ func TestCleanOverHTTPIsAuthorized(t *testing.T) {
 		"listener.name.gregor_http.ssl.truststore.location="+other+"/ca.crt")...)
 	f(b, "", "would not accept the caller")
 	f(b, other+"/alice.pem", "would not accept the caller")
+}
+
+// Without a token, a client certificate opens the routes of a secured node as far as the user's ACLs go.
+func TestCertificateReadsWhatItsACLsAllow(t *testing.T) {
+	runSecured(t, func(f *securedCluster) {
+		f.start("SSL", withAuthorizer, "super.users=User:CN=admin;User:CN=node", "ssl.client.auth=required",
+			"gregor.http.listener=n1:80", "gregor.http.tls=true", "listener.name.gregor_http.ssl.client.auth=requested")
+		operator := kadm.NewClient(f.client(f.clientTLS("admin")))
+		_, err := operator.CreateTopics(f.Context(), 1, 1, map[string]*string{"cleanup.policy": new("compact")}, "orders", "salaries")
+		f.Must(err)
+		_, err = operator.CreateACLs(f.Context(), kadm.NewACLs().Allow("User:CN=alice").AllowHosts().Topics("orders").
+			ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpAlterConfigs))
+		f.Must(err)
+		time.Sleep(time.Second) // virtual time passes only after the broker has applied the change
+
+		check := func(user, request, body string, wantStatus int, wantText string) {
+			f.Helper()
+			c := registrytest.New(f.T, "https://n1:80", f.Dial).With("Content-Type", "application/json")
+			c.Transport.(*http.Transport).TLSClientConfig = f.clientTLS(user)
+			if got := c.Do(request, body); got.Status != wantStatus || !strings.Contains(got.Body, wantText) {
+				f.Errorf("%s as %q: got %d %.300s, want %d with %q", request, user, got.Status, got.Body, wantStatus, wantText)
+			}
+		}
+		check("admin", "GET /metrics", "", 200, "salaries")
+		check("alice", "GET /metrics", "", 403, "not a super user")
+		check("alice", "GET /tier?topic=orders", "", 403, "not a super user")
+		check("alice", "GET /explain/orders", "", 200, "orders")
+		check("alice", "GET /explain/salaries", "", 403, "DescribeConfigs")
+		check("alice", "GET /explain/missing", "", 403, "DescribeConfigs")
+		check("alice", "POST /clean", `{"partition":"orders-0"}`, 409, "")
+		check("alice", "POST /clean", `{"partition":"salaries-0"}`, 403, "AlterConfigs")
+		check("", "GET /explain/orders", "", 401, "gregor.http.token")
+		check("", "GET /health", "", 200, "running")
+	})
 }

@@ -41,6 +41,8 @@ func (s *Service) Handler(authenticate host.Authenticator) http.Handler {
 		case limited:
 			w.Header().Set("Retry-After", limit.RetryAfter())
 			err = model.Errorf(http.StatusTooManyRequests, "Authentication failed: %v", err)
+		case errors.As(err, new(host.TransportError)):
+			err = model.Errorf(model.Forbidden, "Authentication failed: %v", err)
 		case err != nil:
 			w.Header().Set("WWW-Authenticate", `Basic realm="schema registry"`)
 			err = model.Errorf(model.Unauthorized, "Authentication failed: %v", err)

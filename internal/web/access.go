@@ -2,15 +2,10 @@ package web
 
 import (
 	"bytes"
-	"crypto/sha256"
-	"crypto/subtle"
 	"crypto/tls"
-	"errors"
 	"net"
-	"net/http"
 	"net/url"
 	"strings"
-	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/security/tlsconf"
@@ -22,6 +17,13 @@ import (
 type Access struct {
 	TLS   func() *tls.Config // called for each connection, so that certificates can be reloaded
 	Token security.Secret    // a bearer token (RFC 6750)
+
+	// Secured means that names of topics, groups, members, clients and users are only for senders that gate admits.
+	// A token implies it.
+	Secured bool
+
+	// Login identifies a sender as a Kafka user. It is used only without a token, and may be nil.
+	Login func(remote Remote) (user Reader, ok bool)
 
 	// MayAlterTopic authorizes a forced compaction on the listener. If it is nil, the listener is read-only.
 	MayAlterTopic func(remote Remote, topic string) error
@@ -72,38 +74,4 @@ func (l *tlsListener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	return tls.Server(c, l.config()), nil
-}
-
-// handler wraps h so that it requires the bearer token, if one is configured. It compares hashes, so that the timing
-// does not reveal the token's length.
-func (a Access) handler(h http.Handler) http.Handler {
-	if a.Token.Reveal() == "" {
-		return h
-	}
-	var attempts Attempts // apart from those of users, whose failures must not stop the monitoring
-	want := sha256.Sum256([]byte(a.Token.Reveal()))
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-		var ok bool
-		var err error
-		if strings.EqualFold(scheme, "Bearer") {
-			got := sha256.Sum256([]byte(token))
-			ok, err = attempts.Verify(r, "", func() bool { return subtle.ConstantTimeCompare(got[:], want[:]) == 1 })
-		}
-		if ok {
-			h.ServeHTTP(w, r)
-			return
-		}
-		// Connection slots are scarce, so close the connection of an unauthenticated client without waiting for the
-		// request body.
-		_ = http.NewResponseController(w).SetReadDeadline(time.Now())
-		w.Header().Set("Connection", "close")
-		if limit, ok := errors.AsType[LimitError](err); ok {
-			w.Header().Set("Retry-After", limit.RetryAfter())
-			writeError(w, statusErrorf(http.StatusTooManyRequests, "%v", limit))
-			return
-		}
-		w.Header().Set("WWW-Authenticate", "Bearer")
-		writeError(w, statusErrorf(http.StatusUnauthorized, "authentication failed: send the broker's gregor.http.token as a bearer token"))
-	})
 }

@@ -88,7 +88,7 @@ func TestTokenGuessesAreLimited(t *testing.T) {
 		h := Access{Token: security.Hide("hush")}.handler(http.NotFoundHandler())
 		f := func(header string, want int) {
 			t.Helper()
-			w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil)
+			w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/metrics", nil)
 			r.Header.Set("Authorization", header)
 			h.ServeHTTP(w, r)
 			if w.Code != want {

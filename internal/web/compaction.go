@@ -10,6 +10,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/web/explain"
 )
 
+// explainPath is followed by the name of a topic.
+const explainPath = "/explain/"
+
 // A CleanRequest requests the immediate compaction of a partition.
 type CleanRequest struct {
 	Partition string `json:"partition"` // TOPIC-NUMBER
@@ -23,9 +26,14 @@ type CleanRequest struct {
 //
 // confirm is called before a compaction that a user has asked for, which does not wait for a grace period.
 func (s *Server) HandleCompaction(m *cleaner.Manager, confirm func(topic string)) {
-	s.Handle("GET /explain/{topic}", JSON(func(r *http.Request) (any, error) {
-		report, err := m.Explain(r.PathValue("topic"))
-		return explain.Of(report), statusOf(err)
+	s.Handle("GET "+explainPath+"{topic}", JSON(func(r *http.Request) (any, error) {
+		state, err := m.Explain(r.PathValue("topic"))
+		report := explain.Of(state)
+		if report != nil && isLimited(r) { // the cleaner's work is on any topic
+			report.Cleaner.Running = nil
+			report.Cleaner.Next = nil
+		}
+		return report, statusOf(err)
 	}))
 	s.Handle("POST "+cleanPath, JSON(func(r *http.Request) (any, error) {
 		var q CleanRequest

@@ -17,7 +17,7 @@ import (
 // Explain returns the compaction report of a topic.
 func (c *Client) Explain(ctx context.Context, topicName string) (*explain.Report, error) {
 	var r explain.Report
-	if err := c.Get(ctx, "/explain/"+url.PathEscape(topicName), &r); err != nil {
+	if err := c.Get(ctx, explainPath+url.PathEscape(topicName), &r); err != nil {
 		return nil, err
 	}
 	return &r, nil

@@ -14,7 +14,8 @@
 //
 // Both open before the logs are loaded, so that a long recovery can be monitored, and close last during shutdown.
 // On the socket, its file permissions decide which users may change the broker. The only change that the TCP listener
-// accepts is a forced compaction, which Access.MayAlterTopic authorizes.
+// accepts is a forced compaction, which Access.MayAlterTopic authorizes. On a secured node, the table in gate.go says
+// which senders get responses with names.
 //
 // Each transport has one accept loop, and up to 64 connections.
 //

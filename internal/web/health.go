@@ -85,7 +85,7 @@ const (
 // the recovery.
 func (s *Server) handleHealth(health func() Health) {
 	s.mux.Handle("GET "+ReadyPath, readiness(health))
-	s.mux.Handle("GET "+LivePath, JSON(func(*http.Request) (any, error) { return health().response(), nil }))
+	s.mux.Handle("GET "+LivePath, JSON(func(r *http.Request) (any, error) { return health().responseTo(r), nil }))
 }
 
 // HandleInSync registers /health/in-sync, a readiness check that also requires the broker's replicas to be in sync.
@@ -99,13 +99,35 @@ func (s *Server) HandleRejoined(health func() Health) {
 }
 
 func readiness(health func() Health) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h, status := health(), http.StatusOK
 		if !h.Ready() {
 			status = http.StatusServiceUnavailable
 		}
-		writeJSON(w, status, h.response())
+		writeJSON(w, status, h.responseTo(r))
 	})
+}
+
+// responseTo returns the body of a health check for the sender of r.
+func (h Health) responseTo(r *http.Request) HealthResponse {
+	if isLimited(r) {
+		h = h.withoutNames()
+	}
+	return h.response()
+}
+
+// withoutNames returns h with one problem for each code and severity. It copies no text, because any can name a topic or a user.
+func (h Health) withoutNames() Health {
+	const remedy = "for the details, run gregor cluster health, or send gregor.http.token"
+	var list []problem.Problem
+	for _, p := range h.Problems {
+		same := func(o problem.Problem) bool { return o.Code == p.Code && o.Severity == p.Severity }
+		if !slices.ContainsFunc(list, same) {
+			list = append(list, problem.Problem{Code: p.Code, Kind: p.Kind, Severity: p.Severity, Cause: string(p.Code), Remedy: remedy})
+		}
+	}
+	h.Problems = list
+	return h
 }
 
 func (h Health) response() HealthResponse {

@@ -20,7 +20,7 @@ func indexEntries() []indexEntry {
 		{path: InSyncPath, description: "readiness that also requires all replicas to be in sync"},
 		{path: RejoinedPath, description: "whether the node has caught up since its startup, and serves clients"},
 		{path: LivePath, description: "liveness"},
-		{path: "/explain/", parameter: "TOPIC", description: "the compaction of a topic"},
+		{path: explainPath, parameter: "TOPIC", description: "the compaction of a topic"},
 		{path: "/tier", parameter: "?topic=TOPIC", description: "the tiered storage of a topic"},
 		{path: "/group", parameter: "?id=GROUP", description: "a group that this broker coordinates"},
 		{path: "/shares", parameter: "?id=GROUP", description: "a share group's records in flight on this broker"},

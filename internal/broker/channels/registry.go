@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/registry/host"
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
 	"github.com/gregor-kafka/gregor/internal/support/security"
 	"github.com/gregor-kafka/gregor/internal/web"
@@ -40,13 +41,12 @@ type RegistryAccess struct {
 	attempts  web.Attempts
 }
 
-// RegistryAccess returns the access rules of gregor.registry.listener. Clients need credentials if they need them on any listener,
-// because an open listener is often meant only for the brokers.
+// RegistryAccess returns the access rules of gregor.registry.listener.
 func (e Entrance) RegistryAccess() *RegistryAccess {
 	own, _, _ := registryListener(e.config) // validated at startup
 	e.applications = true
-	secured := slices.ContainsFunc(e.listeners, func(l boundListener) bool { return !AllowsAnonymous(e.config, l.Listener) })
-	return &RegistryAccess{Entrance: e, channel: e.cs.Find(Registry), loopback: own.Loopback(), anonymous: !secured || e.config.Bool("gregor.registry.anonymous")}
+	anonymous := !authenticates(e.config) || e.config.Bool("gregor.registry.anonymous")
+	return &RegistryAccess{Entrance: e, channel: e.cs.Find(Registry), loopback: own.Loopback(), anonymous: anonymous}
 }
 
 // secureRegistry gives gregor.registry.listener a channel if it uses TLS, and warns of unsafe settings.
@@ -72,8 +72,6 @@ func (cs *Set) secureRegistry(ctx context.Context, c *config.Broker) error {
 	case l.Loopback():
 	case a.anonymous && cs.Authorizer == nil:
 		warn("the schema registry has no authentication: any client that reaches it can change and delete schemas", "listen on 127.0.0.1, or use SASL_SSL and authorizer.class.name")
-	case passwords && !l.Protocol.TLS():
-		warn("passwords and tokens are sent to the schema registry unencrypted", "gregor.registry.tls=true")
 	}
 	return nil
 }
@@ -94,8 +92,19 @@ var (
 func usesSASL(l config.Listener) bool { return l.Protocol.SASL() }
 
 // Authenticate identifies a client by its Authorization header, or else by its certificate. Without a SASL listener for the client, it
-// ignores the header, so that clients that were set up for another registry keep working.
-func (a *RegistryAccess) Authenticate(r *http.Request) (caller security.Caller, err error) {
+// ignores the header, so that clients that were set up for another registry keep working. It neither checks nor asks for
+// credentials on a connection that would expose them.
+func (a *RegistryAccess) Authenticate(r *http.Request) (security.Caller, error) {
+	exposed := web.CheckTransport(r, "gregor.registry.tls")
+	caller, err := a.identify(r, exposed)
+	if err != nil && exposed != nil {
+		err = host.TransportError{Err: err}
+	}
+	return caller, err
+}
+
+// identify is Authenticate. exposed is the reason why the connection may not carry credentials, or nil.
+func (a *RegistryAccess) identify(r *http.Request, exposed error) (caller security.Caller, err error) {
 	from := web.RemoteOf(r)
 	from.Local, caller.Addr = from.Local && a.loopback, from.Peer
 	if err := a.checkAddress(from.Browser); err != nil {
@@ -108,8 +117,11 @@ func (a *RegistryAccess) Authenticate(r *http.Request) (caller security.Caller, 
 	}
 	passwords := slices.ContainsFunc(usable, usesSASL)
 	needsBoth := passwords && !slices.ContainsFunc(usable, func(l config.Listener) bool { return !usesSASL(l) || !a.cs.NeedsCertificate(l.Name) })
+	signsIn := passwords && r.Header.Get("Authorization") != ""
 	switch {
-	case passwords && r.Header.Get("Authorization") != "":
+	case signsIn && exposed != nil:
+		err = exposed
+	case signsIn:
 		caller.Principal, err = a.signIn(r, usable)
 	case len(from.Certificates) > 0 && !needsBoth:
 		caller.Principal, err = a.channel.TLS.Load().Principal(*r.TLS)
@@ -120,7 +132,7 @@ func (a *RegistryAccess) Authenticate(r *http.Request) (caller security.Caller, 
 	case !passwords && reason != nil:
 		err = reason
 	default:
-		err = errNoCredentials
+		err = cmp.Or(exposed, errNoCredentials)
 	}
 	return caller, err
 }

@@ -17,24 +17,31 @@ import (
 // listener names, which are in upper case.
 const Web = "gregor_http"
 
+func webListener(c *config.Broker) (l config.Listener, enabled bool, _ error) {
+	address, err := c.HTTPListener()
+	l.Name = Web
+	l.Host, _, _ = net.SplitHostPort(address)
+	if c.Bool("gregor.http.tls") {
+		l.Protocol = security.SSL
+	}
+	return l, address != "" && err == nil, err
+}
+
 // SecureWeb gives gregor.http.listener a channel if it uses TLS, so that its certificates are reloaded and monitored
 // like all others.
 func (cs *Set) SecureWeb(ctx context.Context, c *config.Broker) error {
-	address, err := c.HTTPListener()
-	if address == "" || err != nil {
+	l, enabled, err := webListener(c)
+	if !enabled {
 		return err
 	}
-	l, encrypted := config.Listener{Name: Web}, c.Bool("gregor.http.tls")
-	l.Host, _, _ = net.SplitHostPort(address)
-	if encrypted {
-		l.Protocol = security.SSL
-	}
+	encrypted := l.Protocol.TLS()
+	hasToken := c.String("gregor.http.token") != ""
 	warn := func(what, remedy string) { cs.logger.Warn(what, "listener", "gregor.http.listener", "remedy", remedy) }
 	switch {
 	case l.Loopback(), encrypted && c.Channel(Web).String("ssl.client.auth") == "required":
-	case c.String("gregor.http.token") == "":
+	case !hasToken && !isSecured(c):
 		warn("HTTP listener has no authentication: any client that reaches it can read metrics, including topic and group names", "listen on 127.0.0.1, or set gregor.http.tls=true and gregor.http.token: docs/security.md")
-	case !encrypted:
+	case hasToken && !encrypted:
 		warn("gregor.http.token is sent unencrypted", "gregor.http.tls=true: docs/security.md")
 	}
 	return cs.addChannel(ctx, c, l, true)
@@ -42,10 +49,11 @@ func (cs *Set) SecureWeb(ctx context.Context, c *config.Broker) error {
 
 // WebAccess returns the access rules of gregor.http.listener. running reports whether the node serves clients.
 func (e Entrance) WebAccess(running func() bool) web.Access {
-	a := web.Access{Token: security.Hide(e.config.String("gregor.http.token"))}
+	a := web.Access{Token: security.Hide(e.config.String("gregor.http.token")), Secured: isSecured(e.config)}
+	a.Login = func(remote web.Remote) (web.Reader, bool) { return e.readerOf(remote, running) }
 	a.MayAlterTopic = func(remote web.Remote, topic string) error {
 		if !running() { // the ACLs may not be loaded
-			return errors.New("the broker is starting or shutting down")
+			return web.ErrNotServing
 		}
 		return e.MayAlterTopic(remote, topic)
 	}
@@ -53,6 +61,42 @@ func (e Entrance) WebAccess(running func() bool) web.Access {
 		a.TLS = func() *tls.Config { return ch.TLS.Load().Server() }
 	}
 	return a
+}
+
+// readerOf returns the permissions of a sender whose certificate names a user on a Kafka listener. Only a super user may read
+// everything, because the metrics and reports are not filtered by ACLs.
+func (e Entrance) readerOf(remote web.Remote, running func() bool) (_ web.Reader, ok bool) {
+	if len(remote.Certificates) == 0 {
+		return web.Reader{}, false
+	}
+	principal, ok := e.principalOf(remote)
+	if !ok || principal == security.Anonymous {
+		return web.Reader{}, false
+	}
+	caller := &security.Caller{Principal: principal, Addr: remote.Peer}
+	return web.Reader{
+		MayReadAll: func() error {
+			if !e.cs.Authorizer.IsSuper(caller) {
+				return fmt.Errorf("authorization failed: %s is not a super user; use a command with --broker, or set gregor.http.token on the node and send it", principal)
+			}
+			return nil
+		},
+		MayReadTopic: func(topic string) error {
+			if !running() { // the ACLs may not be loaded
+				return web.ErrNotServing
+			}
+			return e.authorizeTopic(caller, acl.DescribeConfigs, topic, "GET /explain")
+		},
+	}, true
+}
+
+// authorizeTopic returns an error unless the ACLs allow an operation on a topic. request names the route in the authorizer's log.
+func (e Entrance) authorizeTopic(caller *security.Caller, operation acl.Operation, topic, request string) error {
+	action := acl.Action{Operation: operation, Type: acl.Topic, Name: topic}
+	if e.cs.Authorizer != nil && !e.cs.Authorizer.Authorize(caller, action, request, new(acl.Memo)) {
+		return fmt.Errorf("authorization failed: %s needs the %v permission on topic %s", caller.Principal, operation, topic)
+	}
+	return nil
 }
 
 var errNoPrincipal = errors.New("this broker's Kafka listeners would not accept the caller, so it may not change topics; " +
@@ -66,9 +110,8 @@ func (e Entrance) MayAlterTopic(remote web.Remote, topic string) error {
 	if !ok {
 		return errNoPrincipal
 	}
-	action := acl.Action{Operation: acl.AlterConfigs, Type: acl.Topic, Name: topic}
-	if e.cs.Authorizer != nil && !e.cs.Authorizer.Authorize(&security.Caller{Principal: principal, Addr: remote.Peer}, action, "POST /clean", new(acl.Memo)) {
-		return fmt.Errorf("authorization failed: %s needs the AlterConfigs permission on topic %s", principal, topic)
+	if err := e.authorizeTopic(&security.Caller{Principal: principal, Addr: remote.Peer}, acl.AlterConfigs, topic, "POST /clean"); err != nil {
+		return err
 	}
 	e.cs.logger.Info("forced compaction requested over HTTP", "topic", topic, "by", principal, "host", remote.Peer)
 	return nil

@@ -357,9 +357,9 @@ func TestConsoleOnTheHTTPListener(t *testing.T) {
 }
 
 func TestUnopenedConsoleDoesNothing(t *testing.T) {
-	withBrokerConsole(t, 1, "PLAINTEXT", "", func(f *brokerFixture) {
+	withBrokerConsole(t, 1, "PLAINTEXT", "gregor.http.token=hush", func(f *brokerFixture) {
 		f.link() // as for the banner
-		f.overNetwork(http.MethodGet, "/metrics").hasStatus(http.StatusOK)
+		f.overNetwork(http.MethodGet, "/metrics", "Authorization", "Bearer hush").hasStatus(http.StatusOK)
 		running := func() (n int) { // goroutines in this package, except those of tests
 			synctest.Wait()
 			stacks := make([]byte, 4<<20)

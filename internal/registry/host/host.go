@@ -66,6 +66,11 @@ type LimitError interface {
 	RetryAfter() string // the value of the header Retry-After
 }
 
+// A TransportError from an Authenticator means that the connection is not fit for credentials, so the response asks for none.
+type TransportError struct{ Err error }
+
+func (e TransportError) Error() string { return e.Err.Error() }
+
 // A Node is the broker of a registry.
 type Node struct {
 	Cluster

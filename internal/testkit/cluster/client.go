@@ -60,11 +60,20 @@ func (c *Cluster) Request(node, port int, version int16, req kmsg.Request) kmsg.
 	return resp
 }
 
-// Get sends an HTTP GET request to port 80 of a node. It fails the test if there is no response within a second.
+// WithHTTPToken is the setting that lets Get read all routes of a node with authentication or ACLs.
+const WithHTTPToken = "gregor.http.token=" + httpToken
+
+const httpToken = "token-of-the-tests"
+
+// Get sends an HTTP GET request to port 80 of a node, with the token of WithHTTPToken.
+// It fails the test if there is no response within a second.
 func (c *Cluster) Get(node int, path string) (status int, body string) {
 	c.Helper()
 	client := http.Client{Transport: &http.Transport{DialContext: c.Dial, DisableKeepAlives: true}, Timeout: time.Second}
-	resp, err := client.Get(fmt.Sprintf("http://n%d%s", node, path))
+	request, err := http.NewRequest(http.MethodGet, fmt.Sprintf("http://n%d%s", node, path), nil)
+	c.Must(err)
+	request.Header.Set("Authorization", "Bearer "+httpToken)
+	resp, err := client.Do(request)
 	if err != nil {
 		c.Fatalf("node %d did not respond to GET %s: %v", node, path, err)
 	}

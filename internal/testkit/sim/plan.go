@@ -87,7 +87,7 @@ func (p plan) settings(id int32) []string {
 	list := []string{fmt.Sprint("replica.lag.time.max.ms=", p.lagMax.Milliseconds())}
 	list = append(list, fmt.Sprint("share.coordinator.snapshot.update.records.per.snapshot=", p.shareSnapshots))
 	if p.status {
-		list = append(list, fmt.Sprint("gregor.http.listener=n", id, metricsPort))
+		list = append(list, fmt.Sprint("gregor.http.listener=n", id, metricsPort), "gregor.http.token="+metricsToken)
 	}
 	if !p.flush && !p.lazy {
 		list = append(list, fmt.Sprint("log.flush.interval.messages=", int64(math.MaxInt64)))

@@ -26,7 +26,8 @@ const (
 	// queryMax is how long a command or a page may take.
 	queryMax = 5 * time.Second
 
-	metricsPort = ":9404"
+	metricsPort  = ":9404"
+	metricsToken = "scraper"
 
 	// The names under which a Result counts the checks.
 	statusChecked = "status checked in an outage"
@@ -206,7 +207,9 @@ var alarmingSample = regexp.MustCompile(`(?m)^(gregor_health_problems\{.*\}|kafk
 func (s *simulation) viewMetrics() statusView {
 	client := &http.Client{Timeout: queryMax, Transport: &http.Transport{DialContext: s.clients.Dial, DisableKeepAlives: true}}
 	for _, n := range s.nodes {
-		resp, err := client.Get("http://" + n.Name + metricsPort + "/metrics")
+		request, _ := http.NewRequest(http.MethodGet, "http://"+n.Name+metricsPort+"/metrics", nil) // the URL is valid
+		request.Header.Set("Authorization", "Bearer "+metricsToken)
+		resp, err := client.Do(request)
 		if err != nil {
 			return statusView{name: "a scrape", detail: err}
 		}

@@ -375,7 +375,7 @@ func (s *Site) DeleteBefore(name string, offset int64) (err error) {
 }
 
 const (
-	WithACLs      = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+	WithACLs      = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer " + cluster.WithHTTPToken
 	WithSuperUser = WithACLs + " super.users=User:ANONYMOUS"
 )
 

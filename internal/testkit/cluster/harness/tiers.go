@@ -56,7 +56,7 @@ func (c *TestCluster) Fetched(resp *kmsg.FetchResponse) (list []string) {
 // RestoreSettings keep the internal topics small.
 const RestoreSettings = "offsets.topic.num.partitions=2 transaction.state.log.num.partitions=1 share.coordinator.state.topic.num.partitions=1 " +
 	"rlmm.config.remote.log.metadata.topic.num.partitions=2 group.initial.rebalance.delay.ms=0 gregor.tier.backup.interval.ms=5000 " +
-	"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer super.users=User:ANONYMOUS "
+	WithSuperUser + " "
 
 // RestoreFrom restores the tier at the URL from, and gives each node a disk that has only the durable part of the result.
 // If to is empty, the new cluster takes the tier over.
