@@ -80,6 +80,8 @@ func allChecks(o options, current, older *kubernetes) []check {
 		{"helm lint passes, and the manifests match the schemas of Kubernetes", chart.checkManifests},
 		{"misspelled and contradictory values are rejected", chart.checkRejections},
 		{"the schema registry is off by default, and has the TLS of the other listeners", chart.checkRegistry},
+		{"an external listener without authentication is rejected unless a value allows it", chart.checkExternal},
+		{"the nodes and the ServiceMonitor of a secured cluster get one token", chart.checkToken},
 		{"the cluster ID is stable, and pods restart only when their configuration changes", chart.checkUpgrades},
 	}
 	if !o.long {

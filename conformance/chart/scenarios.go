@@ -24,6 +24,7 @@ func rollingUpdate(c *cluster) {
 	c.sh("kubectl rollout status deployment/gregor-apply")
 	c.awaitGregor("configs get broker:3 broker.rack", "west")
 	v := c.startVerifierOfTopic()
+	token := c.sh(readToken)
 	c.write("kafka.yaml", "topics: {orders: {}, payments: {}}")
 	c.upgrade(`--set 'config.num\.partitions=4'`)
 	c.settle(4)
@@ -31,6 +32,8 @@ func rollingUpdate(c *cluster) {
 	c.awaitGregor("topics list", "payments")
 	c.awaitGregor("configs get broker:1 num.partitions", " 4 ")
 	v.do(finishCommand)
+	require(c.sh(readToken) == token, "an upgrade has changed the token")
+	c.checkMetricsNeed(token)
 
 	before := c.identities("gregor-0 gregor-3")
 	c.write("kafka.yaml", "topics:\n  refunds: {}\n  orders:\n    configs: {retension.ms: 1}")
@@ -43,8 +46,18 @@ func rollingUpdate(c *cluster) {
 	logs := c.sh("kubectl logs --tail -1 --selector app.kubernetes.io/name=gregor")
 	contains(logs, "node started")
 	require(!strings.Contains(process+logs, "or=d"), "a password is in the command line, the environment or a log")
+	require(!strings.Contains(process+logs, token), "the token is in the command line, the environment or a log")
 	require(!strings.Contains(logs, "no effect"), "a setting has no effect:\n%s", logs)
 	require(!strings.Contains(logs, "starting although"), "a pod has not found its name:\n%s", logs)
+}
+
+const readToken = "kubectl get secret gregor-http-token -o jsonpath='{.data.token}' | base64 -d"
+
+// checkMetricsNeed checks that the client's pod gets the metrics of pod 0 only with a token.
+func (c *cluster) checkMetricsNeed(token string) {
+	const scrape = "kubectl exec client -- wget -qO- http://gregor-0.gregor-headless:9644/metrics"
+	contains(c.fails(scrape), " 401 ")
+	contains(c.sh("%s --header 'Authorization: Bearer %s'", scrape, token), `topic="orders"`)
 }
 
 // describedNode is a node in the output of gregor cluster describe.
@@ -71,7 +84,7 @@ func singleNode(c *cluster) {
 	const text = "x a\\b: #c\n\"é\" {id} $(POD_NAME)"
 	c.install(chartPath, fmt.Sprintf(`
 replicas: 1
-external: {type: NodePort}
+external: {type: NodePort, allowAnonymous: true}
 rack: {podLabel: zone}
 podLabels: {zone: north}
 config:
@@ -87,7 +100,7 @@ config:
 }
 
 func fivePods(c *cluster) {
-	c.install(chartPath, "replicas: 5\nexternal: {type: NodePort, firstNodePort: 31190}\nrack: {names: [a, b, c]}")
+	c.install(chartPath, "replicas: 5\nexternal: {type: NodePort, firstNodePort: 31190, allowAnonymous: true}\nrack: {names: [a, b, c]}")
 	c.settle(5)
 	c.checkNodePort(31190, 4, "b")
 	v := c.startVerifier()

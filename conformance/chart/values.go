@@ -55,6 +55,7 @@ config:
 nodeConfig:
 podLabels:
 registry:
+http:
 backup:
 restore:
 podAnnotations:
@@ -68,7 +69,7 @@ canStopTimeoutSeconds: 0
 podDisruptionBudget: {enabled: false}
 persistence: {enabled: false}
 serviceMonitor: {enabled: true, labels: null}
-external: {type: NodePort, hosts: ["2001:db8::1"], annotations: null}
+external: {type: NodePort, hosts: ["2001:db8::1"], annotations: null, allowAnonymous: true}
 `
 
 func (c chart) checkManifests() {
@@ -131,6 +132,54 @@ func (c chart) checkRegistry() {
 			require(pod.Spec.Containers[0].port(ports[len(ports)-1].TargetPort) == 8081, "the Service %s does not lead to the registry", name)
 		}
 	}
+	for step, open := range []bool{false, true, true, false, false} {
+		text := must(c.template(fmt.Sprintf("%sregistry: {enabled: true}\nsecurityChange: {step: %d}", securedValues, step)))
+		require(strings.Contains(text, "gregor.registry.anonymous=true") == open, "step %d: want anonymous clients of the registry: %t", step, open)
+	}
+}
+
+func (c chart) checkExternal() {
+	const tls, auth, certificates = "tls: {secretName: a}\n", "auth: {secretName: b}\n", "config: {ssl.client.auth: required}\n"
+	for values, authenticates := range map[string]bool{
+		"":                 false,
+		auth:               true,
+		tls:                false,
+		certificates:       false,
+		tls + certificates: true,
+		tls + "config: {listener.name.external.ssl.client.auth: required}":                       true,
+		tls + "config: {listener.name.client.ssl.client.auth: required}":                         false,
+		tls + certificates + `nodeConfig: {"1": {listener.name.external.ssl.client.auth: none}}`: false,
+		auth + "securityChange: {step: 2}":                                                       false,
+		auth + "securityChange: {step: 3}":                                                       true,
+	} {
+		_, err := c.template(values + "\nexternal: {type: NodePort}")
+		require((err == nil) == authenticates, "%s: want an error: %t, got %v", values, !authenticates, err)
+		if err != nil {
+			contains(err.Error(), "external.allowAnonymous=true")
+			must(c.template(values + "\nexternal: {type: NodePort, allowAnonymous: true}"))
+		}
+	}
+}
+
+func (c chart) checkToken() {
+	const generated = releaseName + "-http-token"
+	for values, secret := range map[string]string{
+		"":                             "",
+		"tls: {secretName: a}":         "",
+		securedValues:                  generated,
+		"http: {tokenSecretName: own}": "own",
+		securedValues + "http: {tokenSecretName: own}":              "own",
+		"tls: {secretName: a}\nconfig: {ssl.client.auth: required}": generated,
+		`nodeConfig: {"0": {authorizer.class.name: a}}`:             generated,
+	} {
+		text := must(c.template(values + "\nserviceMonitor: {enabled: true}"))
+		require(strings.Contains(text, "kind: Secret") == (secret == generated), "%s: want a generated Secret: %t", values, secret == generated)
+		if secret == "" {
+			require(!strings.Contains(text, "name: http-token") && !strings.Contains(text, "authorization:"), "%s: an open cluster has a token", values)
+			continue
+		}
+		contains(text, fmt.Sprintf("secretName: %q", secret), fmt.Sprintf("credentials: {name: %q, key: token}", secret))
+	}
 }
 
 func (c chart) checkRejections() {
@@ -162,6 +211,7 @@ func (c chart) checkRejections() {
 		`{replicas: 1, config: {min.insync.replicas: 2}}`: "min.insync.replicas=2 needs more brokers",
 		`config: {gregor.registry.listener: ":8081"}`:     "registry.enabled",
 		`registry: {enable: true}`:                        "enable",
+		`config: {gregor.http.token: "${env:TOKEN}"}`:     "http.tokenSecretName",
 	} {
 		_, err := c.template(values)
 		require(err != nil, "%s was accepted", values)

@@ -58,6 +58,7 @@ securityChange:
 
 registry:
   # Serves the schema registry on the port 8081 of each node and of the Service, with the TLS and the users of the Kafka listeners.
+  # It accepts passwords only over HTTPS, so auth.secretName needs tls.secretName, or a proxy with HTTPS.
   enabled: false
   # The default compatibility level, such as FULL_TRANSITIVE. A new registry has BACKWARD.
   compatibilityLevel: ""
@@ -80,6 +81,7 @@ external:
   port: 9095            # LoadBalancer: the port of each load balancer
   sourceRanges: []      # LoadBalancer: the CIDR blocks that may connect
   annotations: {}
+  allowAnonymous: false # must be true if the listener has neither auth.secretName nor required client certificates
 
 persistence:
   enabled: true  # if false, a node loses its data whenever its pod is deleted
@@ -113,8 +115,14 @@ restore:
   url: ""     # the default is backup.url
   args: []    # further flags of "gregor backup restore"; without --allow-expiry, the chart adds --keep-all
 
+http:
+  # A Secret whose key "token" is the bearer token for the metrics on port 9644. If the cluster has authentication or ACLs, the
+  # default is a Secret NAME-http-token that the chart generates. Name your own for Argo CD or "helm template", which would
+  # generate a new token each time.
+  tokenSecretName: ""
+
 serviceMonitor:
-  enabled: false  # needs the Prometheus Operator
+  enabled: false  # needs the Prometheus Operator; it sends the token
   interval: 30s
   labels: {}
   relabelings: []

@@ -88,6 +88,14 @@ node_config() {
     esac
     printf '%s\n' "$line"
   done <"$file"
+  # shellcheck disable=SC2016
+  ! uses_token || echo 'gregor.http.token=${dir:/etc/gregor/http:token}'
+}
+
+# uses_token succeeds if the pod has a token for its metrics. An earlier image would also require it from the probes, which have none.
+uses_token() {
+  local description
+  [ -f /etc/gregor/http/token ] && description=$(gregor config explain gregor.http.token) && [[ $description != *'every request'* ]]
 }
 
 # await_own_name waits until the cluster's DNS has the address of this pod. Until then, clients and other nodes would

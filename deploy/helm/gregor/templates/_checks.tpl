@@ -49,7 +49,10 @@
 {{/* Rejects an entry of config or nodeConfig. The argument is (list ROOT KEY VALUE FIXED-CONFIGS). */}}
 {{- define "gregor.checkConfig" -}}
 {{- $replicas := int (index . 0).Values.replicas }}{{ $key := index . 1 }}{{ $value := index . 2 -}}
-{{- $conflicting := list "broker.id" "log.dir" "controller.quorum.voters" "security.inter.broker.protocol" "gregor.http.tls" "gregor.http.token" -}}
+{{- $conflicting := list "broker.id" "log.dir" "controller.quorum.voters" "security.inter.broker.protocol" "gregor.http.tls" -}}
+{{- if eq $key "gregor.http.token" -}}
+{{- fail "config: gregor.http.token cannot be set; use the value http.tokenSecretName" -}}
+{{- end -}}
 {{- if has $key (list "gregor.registry.listener" "gregor.registry.tls") -}}
 {{- fail (printf "config: %s cannot be set; use the values registry.enabled and tls.secretName" $key) -}}
 {{- end -}}
@@ -61,6 +64,18 @@
 {{- end -}}
 {{- if and (regexMatch "(replication\\.factor|min\\.insync\\.replicas|min\\.isr)$" $key) (gt (int $value) $replicas) -}}
 {{- fail (printf "config: %s=%s needs more brokers than replicas=%d" $key $value $replicas) -}}
+{{- end -}}
+{{- end }}
+
+{{/* Rejects a node whose external listener admits anyone by accident. The argument is (list ROOT CONFIGS). */}}
+{{- define "gregor.checkExternal" -}}
+{{- $root := index . 0 }}{{ $config := index . 1 }}{{ $external := $root.Values.external -}}
+{{- $protocol := (include "gregor.security" $root | fromYaml).protocol -}}
+{{- $clientAuth := coalesce (get $config "listener.name.external.ssl.client.auth") (get $config "ssl.client.auth") "" | toString | trim | lower -}}
+{{- $authenticates := or (hasPrefix "SASL_" $protocol) (and (eq $protocol "SSL") (eq $clientAuth "required")) -}}
+{{- if and $external.type (not $authenticates) (not $external.allowAnonymous) -}}
+{{- $remedy := $root.Values.auth.secretName | empty | ternary "set auth.secretName" "add the listener at securityChange.step=3" -}}
+{{- fail (printf "external.type=%s would admit clients from outside without authentication; %s, or set external.allowAnonymous=true if that is intended" $external.type $remedy) -}}
 {{- end -}}
 {{- end }}
 

@@ -77,6 +77,12 @@ controller.quorum.auto.join.enable: true
 {{- if $values.auth.secretName }}
 sasl.enabled.mechanisms: SCRAM-SHA-512,SCRAM-SHA-256
 {{- end }}
+{{- /* The twins of a securityChange would make the registry require credentials before the port 9092 does. */}}
+{{- $root := index . 0 }}{{ $security := include "gregor.security" $root | fromYaml }}
+{{- $isOpen := or (eq $security.protocol "PLAINTEXT") (and (eq $security.protocol "SSL") (not (include "gregor.requiresCertificates" $root))) }}
+{{- if and $security.hasTwins $isOpen (include "gregor.registryScheme" $root) }}
+gregor.registry.anonymous: true
+{{- end }}
 {{- end }}
 
 {{/* The server.properties of a node. The argument is (list ROOT ID). */}}
@@ -98,6 +104,7 @@ sasl.enabled.mechanisms: SCRAM-SHA-512,SCRAM-SHA-256
 {{- $_ := set $config "super.users" (append $super (get $config "super.users") | compact | join ";") -}}
 {{- end -}}
 {{- range $key, $value := $fixed }}{{ $_ := set $config $key $value }}{{ end -}}
+{{- include "gregor.checkExternal" (list $root $config) -}}
 {{- include "gregor.properties" $config -}}
 {{- end }}
 

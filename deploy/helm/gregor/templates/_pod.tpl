@@ -59,6 +59,9 @@ securityContext: {{- toYaml . | nindent 2 }}
 {{- if .Values.auth.secretName }}
 - {name: users, mountPath: /etc/gregor/users, readOnly: true}
 {{- end }}
+{{- if include "gregor.tokenSecret" . }}
+- {name: http-token, mountPath: /etc/gregor/http, readOnly: true}
+{{- end }}
 {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 0 }}{{ end }}
 {{- end }}
 
@@ -80,6 +83,15 @@ securityContext: {{- toYaml . | nindent 2 }}
 {{- with $values.auth.secretName }}
 - name: users
   secret: {secretName: {{ quote . }}, defaultMode: 288} # 0440
+{{- end }}
+{{- with include "gregor.tokenSecret" (index . 0) }}
+{{- /* The Job that checks an upgrade runs before the chart creates its Secret. A node without a token stays closed. */}}
+- name: http-token
+  secret:
+    secretName: {{ quote . }}
+    defaultMode: 288 # 0440
+    items: [{key: token, path: token}]
+    optional: {{ not ($values.http | default dict).tokenSecretName }}
 {{- end }}
 {{- with $values.extraVolumes }}{{ toYaml . | nindent 0 }}{{ end }}
 {{- end }}

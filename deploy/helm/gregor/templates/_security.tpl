@@ -5,6 +5,30 @@
 {{ if .Values.auth.secretName }}SASL_{{ end }}{{ if .Values.tls.secretName }}SSL{{ else }}PLAINTEXT{{ end }}
 {{- end }}
 
+{{/* Not empty if a line of config or nodeConfig matches a pattern. The argument is (list ROOT PATTERN). */}}
+{{- define "gregor.configHas" -}}
+{{- $values := (index . 0).Values }}{{ $pattern := index . 1 -}}
+{{- range $own := append ($values.nodeConfig | default dict | values) $values.config -}}
+{{- range $key, $value := $own -}}
+{{- if and $value (regexMatch $pattern (printf "%s=%v" $key $value)) }}true{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- end }}
+
+{{/* Not empty if any listener may require client certificates. */}}
+{{- define "gregor.requiresCertificates" -}}
+{{ if .Values.tls.secretName }}{{ include "gregor.configHas" (list . `(?i)ssl\.client\.auth=\s*required`) }}{{ end }}
+{{- end }}
+
+{{/* The Secret with gregor.http.token. Nodes without authentication or ACLs serve their metrics to anyone, and get none by default. */}}
+{{- define "gregor.tokenSecret" -}}
+{{- $own := (.Values.http | default dict).tokenSecretName -}}
+{{- $hasAuthorizer := include "gregor.configHas" (list . `^authorizer\.class\.name=`) -}}
+{{- if $own }}{{ $own }}
+{{- else if or .Values.auth.secretName (include "gregor.requiresCertificates" .) $hasAuthorizer }}{{ include "gregor.name" . }}-http-token
+{{- end -}}
+{{- end }}
+
 {{/* The users of the nodes, separated by spaces. */}}
 {{- define "gregor.nodeUsers" -}}
 {{ .Values.auth.nodeUsers | default (list "node") | join " " }}

@@ -15,6 +15,10 @@ spec:
     - port: http
       path: /metrics
       interval: {{ .Values.serviceMonitor.interval | quote }}
+      {{- with include "gregor.tokenSecret" . }}
+      authorization:
+        credentials: {name: {{ quote . }}, key: token}
+      {{- end }}
       {{- range $key := list "relabelings" "metricRelabelings" }}
       {{- with get $.Values.serviceMonitor $key }}{{ dict $key . | toYaml | nindent 6 }}{{ end }}
       {{- end }}
