@@ -282,7 +282,7 @@ func (f *fetchWork) namesLeader(err error) bool {
 // authorize lets a broker with ClusterAction read every partition. For other clients it arranges that Admit checks
 // each partition, including those that are only in the session.
 func (f *fetchWork) authorize(r *Request) {
-	if f.brokerRead && f.s.authorizeSilently(r, acl.ClusterAction, acl.Cluster, acl.ClusterName) {
+	if f.brokerRead && f.s.bypasses(r, acl.ClusterAction) {
 		return
 	}
 	if f.follower.ID < 0 || !f.s.authorize(r, acl.ClusterAction, acl.Cluster, acl.ClusterName) {

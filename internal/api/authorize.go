@@ -33,6 +33,11 @@ func (s *Server) authorizeSilently(r *Request, op acl.Operation, on acl.Resource
 	return s.Authorizer.Allows(&r.Caller, acl.Action{Operation: op, Type: on, Name: name})
 }
 
+// bypasses reports whether the caller has a permission on the cluster that makes the request's other checks unnecessary.
+func (s *Server) bypasses(r *Request, op acl.Operation) bool {
+	return s.Authorizer.AuthorizeOptional(&r.Caller, acl.Action{Operation: op, Type: acl.Cluster, Name: acl.ClusterName}, kmsg.NameForKey(r.Key))
+}
+
 // canSeeTopic reports whether a response may include a topic that the caller did not name.
 func (s *Server) canSeeTopic(r *Request, topic string) bool {
 	return s.authorizeSilently(r, acl.Describe, acl.Topic, topic)
@@ -107,7 +112,7 @@ func (s *Server) authorizedOperations(r *Request, requested bool, on acl.Resourc
 // denied part to the response. TestNobodyMayDoAnything exercises every row of the table.
 func (s *Server) callAuthorized(ctx context.Context, a *api, r *Request, req kmsg.Request) (kmsg.Response, error) {
 	c := a.checkFor(r.Version)
-	if s.Authorizer == nil || c.bypass != 0 && s.authorizeSilently(r, c.bypass, acl.Cluster, acl.ClusterName) {
+	if s.Authorizer == nil || c.bypass != 0 && s.bypasses(r, c.bypass) {
 		return a.handler.call(s, ctx, r, req)
 	}
 	for i := range c.request {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"io"
 	"log/slog"
 	"maps"
 	"math/rand/v2"
@@ -15,6 +16,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/gregor-kafka/gregor/internal/support/loglevel"
 	"github.com/gregor-kafka/gregor/internal/support/security"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 )
@@ -117,6 +119,41 @@ func TestAudit(t *testing.T) {
 	})
 }
 
+// A connection whose operations are cached appears in the log as soon as the level is DEBUG.
+func TestAuditOfConnectedClient(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var out bytes.Buffer
+		var level slog.LevelVar
+		var memo Memo
+		z := newLoaded(Options{AllowEveryone: true, Logger: slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: &level}))})
+		z.Update(nil, []Binding{{Pattern{Topic, Literal, "closed"}, "User:p", "*", Write, Deny}})
+		c := &security.Caller{Principal: "User:p"}
+		f := func(wantAllowed int, wantNewBasis bool) {
+			t.Helper()
+			out.Reset()
+			for range 2 {
+				for _, name := range []string{"open", "closed"} {
+					z.Authorize(c, Action{Write, Topic, name}, "Produce", &memo)
+					z.AuthorizeOptional(c, Action{Write, Topic, name}, "Produce")
+				}
+			}
+			if text := out.String(); strings.Count(text, "msg=allowed") != wantAllowed || strings.Count(text, "msg=denied") != 2 {
+				t.Errorf("got %s, want %d allowed and 2 denied operations", text, wantAllowed)
+			}
+			basis := z.Basis(c)
+			time.Sleep(auditRound)
+			if got := z.Basis(c) != basis; got != wantNewBasis {
+				t.Errorf("the Basis has changed: got %t, want %t", got, wantNewBasis)
+			}
+		}
+		f(0, false)
+		level.Set(slog.LevelDebug)
+		f(4, true)
+		level.Set(slog.LevelInfo)
+		f(0, false)
+	})
+}
+
 func TestFilter(t *testing.T) {
 	f := func(kind PatternType, name *string, want string) {
 		t.Helper()
@@ -140,7 +177,8 @@ func TestFilter(t *testing.T) {
 
 // The benchmark uses 10,000 ACLs for 100 principals and 1,000 topics. A tenth of the ACLs are prefixed.
 func BenchmarkAuthorize(b *testing.B) {
-	z, list := newLoaded(Options{SuperUsers: []security.Principal{"User:root"}}), []Binding{}
+	logger := loglevel.Wrap(slog.New(slog.NewTextHandler(io.Discard, nil))) // as in a node
+	z, list := newLoaded(Options{SuperUsers: []security.Principal{"User:root"}, Logger: logger}), []Binding{}
 	for i := range 10_000 {
 		list = append(list, Binding{Pattern{Topic, Literal + PatternType(i/9000), fmt.Sprintf("topic-%04d", i%1000)}, security.User(fmt.Sprint("user-", i/100)), "*", Write, Allow})
 	}

@@ -150,17 +150,31 @@ func (z *Authorizer) Operations(c *security.Caller, t ResourceType, name string)
 }
 
 // A Basis is all that the permissions of a caller depend on. What was allowed stays allowed while the Basis is equal.
+//
+// While allowed operations are logged, the Basis also changes once per auditRound. A session that skips its idle partitions
+// then authorizes them again, so the log shows a consumer of a topic without traffic.
 type Basis struct {
 	caller     security.Caller
 	generation uint64 // of the Index
+	round      int64  // 0 unless allowed operations are logged
 }
+
+const auditRound = 5 * time.Second
 
 // Basis returns the caller's current Basis. It is zero for a nil Authorizer.
 func (z *Authorizer) Basis(c *security.Caller) Basis {
 	if z == nil {
 		return Basis{}
 	}
-	return Basis{*c, z.index.Load().generation}
+	b := Basis{caller: *c, generation: z.index.Load().generation}
+	if z.logsAllowed() {
+		b.round = time.Now().UnixNano() / int64(auditRound)
+	}
+	return b
+}
+
+func (z *Authorizer) logsAllowed() bool {
+	return z.o.Logger.Enabled(context.Background(), slog.LevelDebug)
 }
 
 // A Memo caches the actions that were most recently allowed for one caller. It is not safe for concurrent use.
@@ -174,11 +188,25 @@ type Memo struct {
 // memoNameMax is the length of the longest resource name that a Memo caches, which limits the memory that it retains.
 const memoNameMax = 255
 
-// Authorize reports whether an action of a request is allowed, and logs the decision unless it comes from the Memo. z
-// must not be nil.
+// Authorize reports whether an action of a request is allowed, and logs the decision. The Memo has no denials, and is
+// bypassed while allowed operations are logged. z must not be nil.
 func (z *Authorizer) Authorize(c *security.Caller, a Action, request string, m *Memo) bool {
 	x := z.index.Load()
-	return m.generation == x.generation && m.has(a) || z.authorizeUncached(x, c, a, request, m)
+	return m.generation == x.generation && m.has(a) && !z.logsAllowed() || z.authorizeUncached(x, c, a, request, m)
+}
+
+// AuthorizeOptional is Authorize for a permission that would replace the request's usual ones. It logs the action only if
+// that is allowed, because otherwise the usual checks follow.
+func (z *Authorizer) AuthorizeOptional(c *security.Caller, a Action, request string) bool {
+	if z == nil {
+		return true
+	}
+	x := z.index.Load()
+	v := z.decide(x, c, x.idOf(c), a)
+	if v.allowed && z.logsAllowed() {
+		z.log(c, a, request, v)
+	}
+	return v.allowed
 }
 
 func (m *Memo) has(a Action) bool {
@@ -199,7 +227,7 @@ func (z *Authorizer) authorizeUncached(x *Index, c *security.Caller, a Action, r
 		m.allowed[m.next%4] = a
 		m.next++
 	}
-	if !v.allowed || z.o.Logger.Enabled(context.Background(), slog.LevelDebug) {
+	if !v.allowed || z.logsAllowed() {
 		z.log(c, a, request, v)
 	}
 	return v.allowed
