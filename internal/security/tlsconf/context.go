@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -64,12 +65,14 @@ func read(o Options) (c *Context, err error) {
 
 func (c *Context) build() error {
 	c.server = &tls.Config{MinVersion: tls.VersionTLS12, MaxVersion: tls.VersionTLS13, DynamicRecordSizingDisabled: true} // a client cannot use a partial response, so small records gain nothing
-	for _, step := range []func() error{c.checkProviders, c.setVersions, c.setSuites, c.setIdentification, c.setRules, c.setKeys, c.setTrust} {
+	steps := []func() error{
+		c.checkProviders, c.setVersions, c.setSuites, c.setIdentification, c.setRules, c.setKeys, c.setTrust, c.setClientAuth, c.checkRules,
+	}
+	for _, step := range steps {
 		if err := step(); err != nil {
 			return err
 		}
 	}
-	c.setClientAuth()
 	c.setLastCA()
 	if c.options.InterBroker && !c.options.Unchecked && c.keys.isSet() {
 		if err := checkHandshake(c, c); err != nil {
@@ -109,7 +112,7 @@ func (c *Context) setKeys() error {
 	return nil
 }
 
-// setTrust loads the truststore. Without one it leaves the pool nil, which selects the system's CAs.
+// setTrust loads the truststore. Without one it leaves the pool nil, which selects the system's CAs for servers' certificates.
 func (c *Context) setTrust() error {
 	if !c.trust.isSet() {
 		return nil
@@ -200,9 +203,12 @@ func (c *Context) Principal(state tls.ConnectionState) (security.Principal, erro
 	if err != nil {
 		return "", err
 	}
-	name, ok := c.rules.apply(dn)
-	if !ok {
-		return "", fmt.Errorf("no rule in %s matches the certificate subject %q", c.options.Config.Name(rulesKey), dn)
+	name, err := c.rules.apply(dn)
+	if errors.Is(err, errNoRule) {
+		return "", fmt.Errorf("no rule in %s matches the certificate subject %q and gives a name", c.options.Config.Name(rulesKey), dn)
+	}
+	if err != nil {
+		return "", fmt.Errorf("%s: certificate subject %q: %w", c.options.Config.Name(rulesKey), dn, err)
 	}
 	return security.User(name), nil
 }

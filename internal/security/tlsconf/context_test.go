@@ -161,7 +161,28 @@ func TestSettings(t *testing.T) {
 	f("ssl.engine.factory.class=a.B", "ssl.engine.factory.class=a.B: want none")
 	f("security.providers=a.B", "security.providers=a.B: want none")
 	f("ssl.endpoint.identification.algorithm=none", "want https")
-	f("ssl.client.auth=requested", "every public CA")
+}
+
+func TestClientAuthNeedsTruststore(t *testing.T) {
+	ca, _ := twoCAs()
+	const remedy = "set listener.name.in.ssl.truststore.location"
+	for _, setting := range []string{"ssl.client.auth=required", "ssl.client.auth=requested"} {
+		f := func(o Options, setting, want string) {
+			t.Helper()
+			_, err := load(o, keys(ca, "b"), setting)
+			contains(t, err, want)
+		}
+		f(Options{}, setting, remedy)
+		f(Options{SASL: true}, "listener.name.in."+setting, remedy)
+		f(Options{SASL: true}, setting, ok) // it does not apply
+		f(Options{ClientOnly: true}, setting, ok)
+
+		running, changed := must(load(Options{}, keys(ca, "b"))), listener(keys(ca, "b"), "listener.name.in."+setting)
+		_, err := running.Reload(changed)
+		contains(t, err, "as before")
+		_, err = running.Replace(changed)
+		contains(t, err, remedy)
+	}
 }
 
 func TestInterBrokerAcceptsItself(t *testing.T) {

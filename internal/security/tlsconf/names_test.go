@@ -1,9 +1,11 @@
 package tlsconf
 
 import (
+	"cmp"
 	"crypto/x509"
 	"encoding/asn1"
 	"encoding/hex"
+	"errors"
 	"net"
 	"os"
 	"regexp"
@@ -40,7 +42,7 @@ func mapped(text, dn string) string {
 	if err != nil {
 		return "(invalid)"
 	}
-	if name, ok := list.apply(dn); ok {
+	if name, err := list.apply(dn); err == nil {
 		return name
 	}
 	return "(none)"
@@ -48,7 +50,11 @@ func mapped(text, dn string) string {
 
 func TestRules(t *testing.T) {
 	for text, want := range kafkaResults(t, "rules") {
-		if got := mapped(text, duke); got != want {
+		got := mapped(text, duke)
+		if list, _ := parseRules(text); list.checkUnambiguous() != nil {
+			got = byReplacingAll(list[0], duke) // the results are those of Kafka 4.4
+		}
+		if want = cmp.Or(want, "(none)"); got != want {
 			t.Errorf("%s: got %q, want %q", text, got, want)
 		}
 	}
@@ -68,9 +74,11 @@ func FuzzRules(f *testing.F) {
 		if err != nil {
 			return
 		}
-		want, ok := list.apply(dn)
-		if !ok {
+		want, err := list.apply(dn)
+		if errors.Is(err, errNoRule) {
 			want = dn
+		} else if err != nil {
+			want = "(none)"
 		}
 		if got := mapped(text+",DEFAULT", dn); got != want {
 			t.Errorf("got %q, want %q", got, want)

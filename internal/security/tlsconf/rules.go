@@ -7,20 +7,26 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/security/username"
 )
 
-// rules holds ssl.principal.mapping.rules. The first rule that matches a distinguished name determines the user name.
-// Patterns use RE2, so matching takes linear time even though the client chooses the name. (Kafka class
-// SslPrincipalMapper.)
+// rules holds ssl.principal.mapping.rules. The first rule that matches a whole distinguished name and gives a name
+// determines the user. Patterns use RE2, so matching takes linear time even though the client chooses the name. (Kafka class
+// SslPrincipalMapper, as of 4.5.)
 type rules []rule
 
 // A rule is RULE:pattern/replacement/[LU]. The zero value is DEFAULT.
 type rule struct {
-	pattern, whole *regexp.Regexp
-	atEnd          *regexp.Regexp // matches a single character if the pattern matches the empty string after it
-	template       string         // for regexp.Expand
-	letterCase     string
+	pattern, replacement, letterCase string // as written
+
+	whole    *regexp.Regexp // the anchored pattern
+	template string         // the replacement, for regexp.Expand
 }
+
+func (r rule) isDefault() bool { return r.whole == nil }
+
+func anchored(pattern string) string { return `^(?:` + pattern + `)$` }
 
 func parseRules(text string) (list rules, err error) {
 	const field = `((?:\\.|[^\\/])*)/`
@@ -47,17 +53,14 @@ func newRule(pattern, replacement, letterCase string) (r rule, err error) {
 	if regexp.MustCompile(`^(?:\\.|[^\\])*\[(?:\\.|[^\\\]])*(?:\[|&&)`).MatchString(pattern) {
 		return r, errors.New("unions and intersections of character classes are not supported")
 	}
-	compile := func(before, after string) (re *regexp.Regexp) {
-		if err == nil {
-			re, err = regexp.Compile(before + pattern + after)
-		}
-		return re
+	r = rule{pattern: pattern, replacement: replacement, letterCase: letterCase}
+	if _, err = regexp.Compile(pattern); err == nil { // a)(b is valid only between the anchors
+		r.whole, err = regexp.Compile(anchored(pattern))
 	}
-	r = rule{pattern: compile("", ""), whole: compile(`^(?:`, `)$`), atEnd: compile(`^(?s:.)(?:`, `)$`), letterCase: letterCase}
 	if err != nil {
 		return r, fmt.Errorf("%w (look-around, back references and possessive quantifiers are not supported)", err)
 	}
-	r.template, err = template(r.pattern, replacement)
+	r.template, err = template(r.whole, replacement)
 	return r, err
 }
 
@@ -87,33 +90,27 @@ func template(pattern *regexp.Regexp, replacement string) (text string, err erro
 	return text, err
 }
 
-func (list rules) apply(dn string) (name string, ok bool) {
+var errNoRule = errors.New("no rule matches and gives a name")
+
+// apply returns the user name for a distinguished name. Unlike Kafka, it skips a rule that gives an empty name, because all
+// subjects for which that happens would be one user.
+func (list rules) apply(dn string) (string, error) {
 	for _, r := range list {
-		if r.pattern == nil {
-			return dn, true
+		if r.isDefault() {
+			return dn, nil
 		}
-		if r.whole.MatchString(dn) {
-			return r.replace(dn), true
+		if name := r.expand(dn); name != "" {
+			return username.Finish(name, r.letterCase, r.replacement)
 		}
 	}
-	return "", false
+	return "", errNoRule
 }
 
-func (r rule) replace(dn string) string {
-	name := r.pattern.ReplaceAllString(dn, r.template)
-	// Unlike Go, Java finds an additional empty match after a match that reaches the end, so RULE:.*/x/ gives xx.
-	// Existing ACLs depend on that.
-	if dn != "" && r.atEnd.MatchString(dn[len(dn)-1:]) {
-		matches := r.pattern.FindAllStringIndex(dn, -1)
-		if matches[len(matches)-1][0] < len(dn) {
-			name += string(r.pattern.ExpandString(nil, r.template, "", nil))
-		}
+// expand returns the replacement for a distinguished name, or "" if the pattern does not match all of it.
+func (r rule) expand(dn string) string {
+	match := r.whole.FindStringSubmatchIndex(dn)
+	if match == nil {
+		return ""
 	}
-	switch r.letterCase {
-	case "L":
-		return strings.ToLower(name)
-	case "U":
-		return strings.ToUpper(name)
-	}
-	return name
+	return string(r.whole.ExpandString(nil, r.template, dn, match))
 }

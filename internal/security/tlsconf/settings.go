@@ -129,15 +129,35 @@ func (c *Context) setRules() (err error) {
 	return nil
 }
 
-func (c *Context) setClientAuth() {
+// checkRules rejects an ambiguous rule. If the listener sees no client certificates, the rule names no user and only gets a warning.
+func (c *Context) checkRules() error {
+	if c.options.ClientOnly {
+		return nil
+	}
+	err := c.rules.checkUnambiguous()
+	if err == nil {
+		return nil
+	}
+	err = fmt.Errorf("%s: %w", c.options.Config.Name(rulesKey), err)
+	if c.server.ClientAuth == tls.NoClientCert {
+		c.warn("%v", err)
+		return nil
+	}
+	return err
+}
+
+func (c *Context) setClientAuth() error {
 	cfg := c.options.Config
 	mode := cfg.String(clientAuthKey)
 	switch {
 	case mode == "none" || c.options.ClientOnly:
-		return
+		return nil
 	case c.options.SASL && cfg.Name(clientAuthKey) == clientAuthKey:
 		c.warn("%s=%s does not apply to SASL_SSL: set %s to request client certificates on this listener", clientAuthKey, mode, cfg.FullName(clientAuthKey))
-		return
+		return nil
+	case !c.trust.isSet():
+		return fmt.Errorf("%s=%s without a truststore would accept client certificates from every public CA: "+
+			"set %s to the CAs that sign your clients' certificates, or set %[1]s=none", cfg.Name(clientAuthKey), mode, cfg.FullName("ssl.truststore.location"))
 	}
 	// crypto/tls tells a rejected client the reason only if it has verified the certificate itself. So verifyClient
 	// takes over only if a CA can make the RSA-PSS signatures that crypto/tls does not support.
@@ -149,7 +169,5 @@ func (c *Context) setClientAuth() {
 	if mode == "requested" {
 		c.server.ClientAuth = requested
 	}
-	if !c.trust.isSet() {
-		c.warn("%s=%s without a truststore accepts client certificates from every public CA: set %s", cfg.Name(clientAuthKey), mode, cfg.FullName("ssl.truststore.location"))
-	}
+	return nil
 }

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/security/username"
 )
 
 // RulesKey is the configuration key of the rules that map a Kerberos principal to a user name.
@@ -86,7 +88,7 @@ func (list rules) apply(components []string, realm, ownRealm string) (string, er
 		case fits && (user == "" || strings.ContainsAny(user, "/@")):
 			return "", fmt.Errorf("%s maps the principal to %q, but a user name must not be empty or contain / or @", RulesKey, user)
 		case fits:
-			return user, nil
+			return username.Finish(user, r.letterCase, r.format+r.to)
 		}
 	}
 	return "", errors.New("no rule in " + RulesKey + " matches the principal")
@@ -100,14 +102,7 @@ func (r rule) apply(components []string, realm, ownRealm string) (user string, f
 	if r.count != len(components) || !r.match.MatchString(user) {
 		return "", false
 	}
-	user = r.replace(user)
-	switch r.letterCase {
-	case "L":
-		user = strings.ToLower(user)
-	case "U":
-		user = strings.ToUpper(user)
-	}
-	return user, true
+	return r.replace(user), true
 }
 
 func (r rule) replace(name string) (replaced string) {
