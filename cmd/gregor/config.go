@@ -90,9 +90,9 @@ info lines point out the topic defaults with which one failure loses records. In
 }
 
 func loadConfig(cmd *cobra.Command, in config.Input, args, environment []string) (*envconfig.Result, error) {
-	for _, o := range in.Overrides {
+	for i, o := range in.Overrides {
 		if key, _, ok := strings.Cut(o, "="); !ok || strings.TrimSpace(key) == "" {
-			return nil, usagef("--set %s: want key=value", o)
+			return nil, usagef("--set number %d: want key=value", i+1) // the text may be a password
 		}
 	}
 	if len(args) > 0 {

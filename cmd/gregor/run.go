@@ -105,10 +105,10 @@ func (r *runFlags) parse(cmd *cobra.Command) error {
 		return usagef("--nodes %d: want at least 1", r.Nodes)
 	}
 	r.Settings, r.Users, r.Topics = map[string]string{}, map[string]string{}, launcher.Topics{}
-	for _, setting := range r.settings {
+	for i, setting := range r.settings {
 		key, value, ok := strings.Cut(setting, "=")
 		if !ok {
-			return usagef("--set %q: want key=value", setting)
+			return usagef("--set number %d: want key=value", i+1) // the text may be a password
 		}
 		r.Settings[key] = admin.ExpandUnit(key, value)
 	}

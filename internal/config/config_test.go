@@ -105,7 +105,7 @@ func TestParseErrors(t *testing.T) {
 	f("compression.type=brotli", "server.properties:1: compression.type=brotli: want one of uncompressed, zstd, lz4, snappy, gzip, producer")
 	f("log.cleanup.policy=shrink", "server.properties:1: log.cleanup.policy=shrink: want a list of items from compact, delete")
 	f("num.io.threads=many\nnum.partitions=x", "server.properties:1: num.io.threads=many: want a whole number, at least 1\nserver.properties:2: num.partitions=x: want a whole number, at least 1")
-	f("a=\\u12", `server.properties:1: a: \u needs four hexadecimal digits; write \\ for a backslash`)
+	f("a.b=\\u12", `server.properties:1: a.b: \u needs four hexadecimal digits; write \\ for a backslash`)
 	f("", "--set: log.retention.hours=week: want a whole number, -2147483648 to 2147483647", "log.retention.hours=week")
 	f("", "--set num.partitions: want key=value", "num.partitions")
 	f("log.retention.ms=0", "server.properties:1: log.retention.ms=0: want at least 1, or -1 for no limit")

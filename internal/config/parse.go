@@ -102,6 +102,9 @@ func (r *Report) check(s *setting) (canon string, ok bool) {
 		return s.value, true
 	case r.rejectTypo(s):
 		return "", false
+	case s.fragment:
+		r.addFragment(s)
+		return "", false
 	case !known:
 		r.addUnknown(s)
 		return s.value, true

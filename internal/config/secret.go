@@ -59,5 +59,11 @@ func containsSecret(value string) bool {
 	return strings.ContainsAny(value, " @=") && secretValuePattern().MatchString(value) // most values need no search
 }
 
+// containsSecretSetting reports whether a value includes KEY=VALUE for a key that is meant for secrets.
+func containsSecretSetting(value string) bool {
+	parts := strings.Split(value, "=")
+	return slices.ContainsFunc(parts[:len(parts)-1], func(before string) bool { return IsSecretKey(strings.TrimSpace(before)) })
+}
+
 // dotted returns the key that a name in the style of an environment variable stands for.
 func dotted(name string) string { return strings.ReplaceAll(strings.ToLower(name), "_", ".") }

@@ -30,6 +30,7 @@ type setting struct {
 	variable bool   // the setting is a Variable
 	provided bool   // the value comes from a config provider and may be a secret
 	invalid  bool   // an error has been reported, and the value is not used
+	fragment bool   // the key may be a part of a secret, so no message may quote it
 	lost     bool   // reading the file as ISO-8859-1 does not find the key, because of a byte order mark or UTF-16
 }
 
@@ -52,7 +53,7 @@ func (s *setting) secret() bool {
 		_, err := ParseTierURL(trim(s.value))
 		return err != nil
 	}
-	return MayBeSecret(ScopeBroker, s.name, s.value) && !slices.Contains(clientWords, s.name)
+	return MayBeSecret(ScopeBroker, s.name, s.value) && !slices.Contains(clientWords, s.name) || containsSecretSetting(s.value)
 }
 
 func (s *setting) problem(severity Severity, err error) Problem {
@@ -82,7 +83,7 @@ func lastOfEach(list settings) settings {
 	return slices.CompactFunc(list, func(a, b setting) bool { return a.name == b.name })
 }
 
-// read collects the effective setting of each key, and replaces variables. It returns false if the file is not text.
+// read collects the effective setting of each key, and replaces variables. It returns false if the file cannot be read.
 func (r *Report) read(in Input) bool {
 	if in.Text != nil {
 		data, err := textfile.ReadBytes(in.Text)
@@ -99,7 +100,7 @@ func (r *Report) read(in Input) bool {
 	for _, o := range in.Overrides {
 		name, value, ok := strings.Cut(o, "=")
 		if name, value = strings.TrimSpace(name), strings.TrimSpace(value); !ok || name == "" {
-			r.add(Problem{Severity: SeverityError, Err: fmt.Errorf("--set %s: want key=value", o)})
+			r.add(Problem{Severity: SeverityError, Err: fmt.Errorf("--set %s: want key=value", leadingKey(o))})
 			continue
 		}
 		r.settings = append(r.settings, setting{name: name, readings: readings{value, value}, raw: value, source: "--set"})
@@ -115,7 +116,7 @@ func (r *Report) read(in Input) bool {
 	return true
 }
 
-// readFile appends the settings of a properties file. It returns false if data is not text.
+// readFile appends the settings of a properties file. It returns false if the rest of the file cannot be trusted to be settings.
 func (r *Report) readFile(data []byte, source string) bool {
 	decoded, err := textfile.Decode(data)
 	if err != nil {
@@ -131,18 +132,22 @@ func (r *Report) readFile(data []byte, source string) bool {
 		undecoded[p.Key] = p.Value
 	}
 	previous := map[string]setting{}
-	for e, err := range properties.ParseText(string(decoded)) {
-		s := setting{name: e.Key, readings: readings{e.Value, e.Value}, raw: e.Raw, source: source, line: e.Line}
+	for e, err := range ParseProperties(string(decoded)) {
+		s := setting{name: e.Key, readings: readings{e.Value, e.Value}, raw: e.Raw, source: source, line: e.Line, fragment: MayBeFragment(e)}
 		if value, found := undecoded[e.Key]; found {
 			s.undecoded = value
 		} else {
 			s.lost = true
 		}
 		if syntax, ok := errors.AsType[*properties.SyntaxError](err); ok {
+			if s.fragment {
+				r.add(Problem{Severity: SeverityError, Source: source, Line: syntax.Line, Err: errors.New(syntax.Reason)})
+				return false
+			}
 			s.invalid = true
-			r.add(s.problem(SeverityError, fmt.Errorf("%s: %s", cmp.Or(s.name, "the key"), syntax.Reason)))
+			r.add(s.problem(SeverityError, fmt.Errorf("%s: %s", s.name, syntax.Reason)))
 		}
-		if first, repeated := previous[s.name]; repeated && trim(first.value) != trim(s.value) {
+		if first, repeated := previous[s.name]; repeated && !s.fragment && trim(first.value) != trim(s.value) {
 			r.add(first.problem(SeverityInfo, fmt.Errorf("%s is set again on line %d, which takes precedence", s.name, s.line)))
 		}
 		previous[s.name], r.settings = s, append(r.settings, s)

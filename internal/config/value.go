@@ -15,7 +15,13 @@ type ValueError struct {
 	Want       string
 }
 
-func (e *ValueError) Error() string { return fmt.Sprintf("%s=%s: want %s", e.Key, e.Value, e.Want) }
+// Error omits a value that contains a secret, as it does when a stray backslash has appended the next line of a file.
+func (e *ValueError) Error() string {
+	if containsSecret(e.Value) || containsSecretSetting(e.Value) {
+		return fmt.Sprintf("%s=%s: want %s", e.Key, notShown, e.Want)
+	}
+	return fmt.Sprintf("%s=%s: want %s", e.Key, e.Value, e.Want)
+}
 
 // A rule is the parsed form of the column "valid" in keys.tsv.
 type rule struct {

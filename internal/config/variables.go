@@ -81,10 +81,11 @@ type Origin struct {
 	Source string `json:"source"`           // FILE:LINE, "--set", the names of variables, or "default"
 }
 
-// Origins returns the keys that are set, sorted by name.
+// Origins returns the keys that are set, sorted by name. It omits unknown keys that may be part of a secret.
 func (r *Report) Origins() []Origin {
-	list := make([]Origin, len(r.settings))
-	for i, s := range r.settings {
+	shown := slices.DeleteFunc(slices.Clone(r.settings), func(s setting) bool { return s.fragment })
+	list := make([]Origin, len(shown))
+	for i, s := range shown {
 		list[i] = Origin{Key: s.name, Secret: s.secret() || s.provided, Source: s.problem("", nil).Where()}
 		if !list[i].Secret {
 			list[i].Value = trim(s.value)

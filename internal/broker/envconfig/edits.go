@@ -6,7 +6,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/gregor-kafka/gregor/internal/support/properties"
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )
 
@@ -40,10 +40,14 @@ func (t *translation) applyEdits() {
 		return
 	}
 	last := map[string]string{}
-	for e, err := range properties.ParseText(string(data)) {
+	for e, err := range config.ParseProperties(string(data)) {
 		if err != nil {
 			t.fail(confluentConfigFile, "%v", err)
 			return
+		}
+		if config.MayBeFragment(e) {
+			t.warn(confluentConfigFile, "line %d: unknown configuration key, ignored", e.Line)
+			continue
 		}
 		last[e.Key] = strings.TrimSpace(e.Value)
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/support/lazy"
-	"github.com/gregor-kafka/gregor/internal/support/properties"
 	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )
 
@@ -38,7 +37,7 @@ func ReadMirrorSource(file string) (*MirrorSource, error) {
 		return nil, err
 	}
 	all := map[string]string{}
-	for p, err := range properties.ParseText(string(data)) {
+	for p, err := range config.ParseProperties(string(data)) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", file, err)
 		}

@@ -53,17 +53,19 @@ func Parse(data []byte) iter.Seq2[Property, error] {
 // An Entry is a Property together with the spelling of its value.
 type Entry struct {
 	Property
-	Raw string // the value before escapes are replaced
+	Raw          string // the value before escapes are replaced
+	HasSeparator bool   // "=" or ":" follows the key
+	LastLine     int    // the line on which the value ends
 }
 
 // ParseText is like Parse for text in UTF-8, but it continues after a *SyntaxError.
 func ParseText(text string) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
-		for number, line := range logicalLines(text) {
+		for at, line := range logicalLines(text) {
 			e, err := parseLine(line)
-			e.Line = number
+			e.Line, e.LastLine = at.first, at.last
 			if err != nil {
-				err = &SyntaxError{number, err.Error()}
+				err = &SyntaxError{at.first, err.Error()}
 			}
 			if !yield(e, err) {
 				return
@@ -72,10 +74,12 @@ func ParseText(text string) iter.Seq2[Entry, error] {
 	}
 }
 
-// logicalLines yields each line that holds a property, together with its first line number. It joins continuation lines
+type lineNumbers struct{ first, last int }
+
+// logicalLines yields each line that holds a property, together with its line numbers. It joins continuation lines
 // and removes leading whitespace, but leaves escapes in place.
-func logicalLines(text string) iter.Seq2[int, string] {
-	return func(yield func(int, string) bool) {
+func logicalLines(text string) iter.Seq2[lineNumbers, string] {
+	return func(yield func(lineNumbers, string) bool) {
 		var joined strings.Builder
 		first := 0 // the line on which joined starts, or 0 if joined is unused
 		number := 0
@@ -93,14 +97,14 @@ func logicalLines(text string) iter.Seq2[int, string] {
 				continue
 			}
 			joined.WriteString(line)
-			if joined.Len() > 0 && !yield(first, joined.String()) {
+			if joined.Len() > 0 && !yield(lineNumbers{first, number}, joined.String()) {
 				return
 			}
 			joined.Reset()
 			first = 0
 		}
 		if joined.Len() > 0 {
-			yield(first, joined.String())
+			yield(lineNumbers{first, number}, joined.String())
 		}
 	}
 }
@@ -134,6 +138,7 @@ func parseLine(line string) (p Entry, err error) {
 	end := keyEnd(line)
 	rest := strings.TrimLeft(line[end:], blanks)
 	if rest != "" && (rest[0] == '=' || rest[0] == ':') {
+		p.HasSeparator = true
 		rest = strings.TrimLeft(rest[1:], blanks)
 	}
 	if p.Key, err = unescape(line[:end]); err != nil {

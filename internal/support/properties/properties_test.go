@@ -67,7 +67,7 @@ func TestParseTextContinuesAfterAnError(t *testing.T) {
 			failed = append(failed, e.Line)
 		}
 	}
-	want := []Entry{{Property{"a", "", 1}, `\u12`}, {Property{"b", "é😀é\t", 2}, `\é😀\u00e9\t`}}
+	want := []Entry{{Property{"a", "", 1}, `\u12`, true, 1}, {Property{"b", "é😀é\t", 2}, `\é😀\u00e9\t`, true, 2}}
 	if diff := cmp.Diff(want, got) + cmp.Diff([]int{1}, failed); diff != "" {
 		t.Error(diff)
 	}

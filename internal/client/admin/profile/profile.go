@@ -16,6 +16,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/support/properties"
 	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )
@@ -64,7 +65,7 @@ func load(dir, name string) (*Profile, error) {
 		return nil, err
 	}
 	p := &Profile{Name: name}
-	for property, err := range properties.ParseText(string(data)) {
+	for property, err := range config.ParseProperties(string(data)) {
 		value := strings.TrimSpace(property.Value)
 		switch {
 		case err != nil:
@@ -76,6 +77,8 @@ func load(dir, name string) (*Profile, error) {
 				p.Properties = map[string]string{}
 			}
 			p.Properties[strings.TrimPrefix(property.Key, propertyPrefix)] = value
+		case property.Key != configKey && config.MayBeFragment(property):
+			return nil, fmt.Errorf("%s:%d: unknown key: want %s, or %s with the path of a client properties file", path, property.Line, brokersKey, configKey)
 		case property.Key != configKey:
 			return nil, fmt.Errorf("%s: unknown key %s: want %s, or %s with the path of a client properties file", path, property.Key, brokersKey, configKey)
 		case value == "" || filepath.IsAbs(value):

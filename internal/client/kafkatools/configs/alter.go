@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
-	"github.com/gregor-kafka/gregor/internal/support/properties"
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )
 
@@ -76,7 +76,7 @@ func readSettings(path string) (map[string]string, error) {
 		return nil, err
 	}
 	settings := map[string]string{}
-	for p, err := range properties.ParseText(string(text)) {
+	for p, err := range config.ParseProperties(string(text)) {
 		if err != nil {
 			return nil, tool.IllegalArgument("%s: %v", path, err)
 		}

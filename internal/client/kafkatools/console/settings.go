@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"math"
 	"regexp"
@@ -14,15 +15,16 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/jopt"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/support/human"
-	"github.com/gregor-kafka/gregor/internal/support/properties"
 	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )
 
 // settings are the properties of a client, a reader or a formatter. The getters record the first invalid value in err.
 type settings struct {
 	values map[string]string
-	read   map[string]bool // the keys that a getter was called for
+	read   map[string]bool   // the keys that a getter was called for
+	places map[string]string // the places of the keys that a message must not quote
 	err    error
 }
 
@@ -32,7 +34,7 @@ func loadSettings(file *jopt.Option) (*settings, error) {
 }
 
 func readSettings(file string, given bool) (*settings, error) {
-	s := &settings{values: map[string]string{}, read: map[string]bool{}}
+	s := &settings{values: map[string]string{}, read: map[string]bool{}, places: map[string]string{}}
 	if !given {
 		return s, nil
 	}
@@ -40,11 +42,14 @@ func readSettings(file string, given bool) (*settings, error) {
 	if err != nil {
 		return nil, err
 	}
-	for p, err := range properties.ParseText(string(text)) {
+	for p, err := range config.ParseProperties(string(text)) {
 		if err != nil {
 			return nil, tool.IllegalArgument("%s: %v", file, err)
 		}
 		s.values[p.Key] = p.Value
+		if config.MayBeFragment(p) {
+			s.places[p.Key] = fmt.Sprintf("line %d of %s", p.Line, file)
+		}
 	}
 	return s, nil
 }
@@ -153,6 +158,9 @@ func (s *settings) reject(key, advice string) {
 func (s *settings) warnUnread(env *tool.Env) {
 	connection := regexp.MustCompile(`^(bootstrap\.servers$|(ssl|sasl|security|config\.providers)\b)`)
 	unread := slices.DeleteFunc(slices.Sorted(maps.Keys(s.values)), func(key string) bool { return s.read[key] || connection.MatchString(key) })
+	for i, key := range unread {
+		unread[i] = cmp.Or(s.places[key], key)
+	}
 	if len(unread) > 0 {
 		env.Log("WARN", "These properties have no effect in gregor's tool: %s", human.Printable(strings.Join(unread, ", ")))
 	}
