@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 )
 
 // ErrTooLong means that a file exceeds the size limit passed to [ReadFile].
@@ -107,7 +109,7 @@ func WriteFileAtomic(fsys FS, name string, data []byte) error {
 }
 
 func writeFile(fsys FS, name string, data []byte) (err error) {
-	f, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+	f, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, filemode.File)
 	if err != nil {
 		return err
 	}

@@ -7,10 +7,12 @@ import (
 	"os"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 )
 
 func openLockFile(name string) (*os.File, error) {
-	return os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644)
+	return os.OpenFile(name, os.O_RDWR|os.O_CREATE, filemode.File)
 }
 
 // lockWhole takes the fcntl lock that Java's FileChannel.tryLock takes.

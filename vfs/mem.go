@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 )
 
 // A Mem is an in-memory file system that can simulate crashes and inject faults; see the package documentation.
@@ -57,7 +59,7 @@ type memNode struct {
 
 // NewMem returns an empty file system. Its root directory exists.
 func NewMem() *Mem {
-	return newMemOf(&memDisk{root: newMemDir(0o755)})
+	return newMemOf(&memDisk{root: newMemDir(filemode.Dir)})
 }
 
 func newMemOf(disk *memDisk) *Mem { return &Mem{memDisk: disk, locks: make(map[*memNode]bool)} }
@@ -399,7 +401,7 @@ func (m *Mem) Lock(name string) (io.Closer, error) {
 		return nil, err
 	}
 	defer m.mu.Unlock()
-	n, err := m.openLocked(name, os.O_RDWR|os.O_CREATE, 0o644)
+	n, err := m.openLocked(name, os.O_RDWR|os.O_CREATE, filemode.File)
 	if err == nil && m.locks[n] {
 		err = ErrLocked
 	}

@@ -2,12 +2,15 @@ package broker
 
 import (
 	"fmt"
+	"path/filepath"
+	"runtime"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/broker/channels"
 	"github.com/gregor-kafka/gregor/internal/broker/dircheck"
 	"github.com/gregor-kafka/gregor/internal/broker/problems"
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -32,6 +35,12 @@ func CheckUpgrade(fsys vfs.FS, c *config.Broker, heap int64, report *config.Repo
 	for _, text := range channels.HTTPUpgradeRisks(c) {
 		risk("%s", text)
 	}
+	for _, dir := range c.LogDirs() {
+		if isOpenToOthers(fsys, dir) {
+			report.Add(config.SeverityInfo, fmt.Sprintf("every local user can enter the log directory %s, and read the files that Kafka or an earlier release "+
+				"has created there; close it with \"chmod o= %[1]s\"", dir))
+		}
+	}
 	if !c.IsBroker() {
 		return
 	}
@@ -49,6 +58,21 @@ func CheckUpgrade(fsys vfs.FS, c *config.Broker, heap int64, report *config.Repo
 		risk("the %d replicas in the log directories need a heap limit of at least %d MiB, but this process has %d MiB; "+
 			"a broker with that limit reports memory-short, and later gets no new partitions", replicas, need>>20, heap>>20)
 	}
+}
+
+// isOpenToOthers reports whether a directory has entries, and its mode and those of all its parents let every user reach them.
+func isOpenToOthers(fsys vfs.FS, dir string) bool {
+	entries, _ := fsys.ReadDir(dir)
+	path, err := filepath.Abs(dir)
+	if len(entries) == 0 || err != nil || runtime.GOOS == "windows" {
+		return false
+	}
+	for ; path != filepath.Dir(path); path = filepath.Dir(path) {
+		if info, err := fsys.Stat(path); err != nil || !filemode.AdmitsOthers(info.Mode()) {
+			return false
+		}
+	}
+	return true
 }
 
 // countReplicas counts the partitions' directories. It skips log directories that cannot be read, or do not exist yet.

@@ -1,7 +1,10 @@
 package broker
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -51,4 +54,26 @@ func TestCheckUpgrade(t *testing.T) {
 	f("log.flush.interval.ms=1000", 0, "")
 	f("log.flush.interval.ms=9223372036854775807", 0, "")
 	f("log.flush.interval.ms=60000 log.flush.scheduler.interval.ms=3000", 0, "")
+}
+
+func TestOpenLogDirectoryIsReported(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows has no modes")
+	}
+	f := func(parent, dir fs.FileMode, want bool) {
+		t.Helper()
+		fsys := vfs.NewMem()
+		if err := errors.Join(fsys.Mkdir("/srv", parent), fsys.Mkdir("/srv/data", dir), fsys.Mkdir("/srv/data/t-0", 0o755)); err != nil {
+			t.Fatal(err)
+		}
+		c, report := config.Load(config.Input{Defaults: config.NodeDefaults(), Overrides: []string{"log.dirs=/srv/data"}})
+		CheckUpgrade(fsys, c, 0, report)
+		if got := fmt.Sprint(report.Summary(config.SeverityInfo)); strings.Contains(got, "chmod o= /srv/data") != want {
+			t.Errorf("%v in %v: got %s", dir, parent, got)
+		}
+	}
+	f(0o755, 0o755, true)
+	f(0o711, 0o751, true)
+	f(0o755, 0o770, false)
+	f(0o700, 0o755, false)
 }

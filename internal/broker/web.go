@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/internal/web"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -71,7 +72,7 @@ func (b *Broker) entrance(c *config.Broker) channels.Entrance {
 func (b *Broker) serveSocketEarly(_ context.Context, c *config.Broker) error {
 	dirs := logdir.BrokerConfig(c).Dirs
 	hasSocket := b.env.FS == nil && len(dirs) > 0 // only the host's file system can hold one
-	if b.mode.Clustered() && hasSocket && vfs.MkdirAll(b.fs, dirs[0], 0o755) == nil {
+	if b.mode.Clustered() && hasSocket && vfs.MkdirAll(b.fs, dirs[0], filemode.Dir) == nil {
 		_ = b.web.ServeSocketIfFree(dirs[0])
 	}
 	return nil

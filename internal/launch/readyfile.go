@@ -17,6 +17,7 @@ import (
 
 	"github.com/gregor-kafka/gregor"
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 )
 
 // Readiness is the content of a ready file.
@@ -222,7 +223,7 @@ func (r *readyRegular) Write(readiness Readiness) error {
 	if err != nil {
 		return err
 	}
-	_ = f.Chmod(0o644) // for a reader outside a container; some file systems have no modes
+	_ = f.Chmod(filemode.ReadyFile) // for a reader outside a container; some file systems have no modes
 	err = json.NewEncoder(f).Encode(readiness)
 	info, statErr := f.Stat()
 	if err = errors.Join(err, statErr, f.Close()); err == nil {

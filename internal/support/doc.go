@@ -11,6 +11,7 @@
 //	memlimit              the memory limit of the process, and budgets for parts of it
 //	metrics, loglevel     histograms and the Prometheus format; log levels that change at run time
 //	properties, textfile  Java's properties syntax; the encodings of the files that people save
+//	filemode              the permissions of the files and directories that gregor creates
 //	neterr, winfs         socket errors on every platform; Unix rules for open files on Windows
 //	random, invariant     seedable random streams; assertions
 //	lazy                  regular expressions that are compiled on first use

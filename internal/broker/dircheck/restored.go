@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -68,7 +69,7 @@ func (k *Checker) moveRestored(from, to string) error {
 	for _, e := range entries {
 		names = append(names, filepath.Join(filepath.Base(log), e.Name()))
 	}
-	if err := vfs.MkdirAll(k.FS, filepath.Join(to, filepath.Base(log)), 0o755); err != nil {
+	if err := vfs.MkdirAll(k.FS, filepath.Join(to, filepath.Base(log)), filemode.Dir); err != nil {
 		return err
 	}
 	targetLock, err := k.lockDir(to) // holding both locks proves that the paths are different directories

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"unicode"
+
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 )
 
 // An Action is what an installation does to one file.
@@ -123,7 +125,7 @@ func (in *Installation) Apply() error {
 	if len(in.Names(Keep)) == len(in.Files) {
 		return nil // the directory may be read-only
 	}
-	if err := os.MkdirAll(in.Directory, 0o755); err != nil {
+	if err := os.MkdirAll(in.Directory, filemode.Installed); err != nil {
 		return err
 	}
 	staging, err := os.MkdirTemp(in.Directory, ".gregor-tools-")
@@ -141,7 +143,7 @@ func (in *Installation) Apply() error {
 		}
 		staged := filepath.Join(staging, f.Name)
 		if in.windows || in.symlink(target, staged) != nil {
-			if err := os.WriteFile(staged, []byte(in.script(f)), 0o755); err != nil {
+			if err := os.WriteFile(staged, []byte(in.script(f)), filemode.Installed); err != nil {
 				return err
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -44,7 +45,7 @@ func OpenRemote(ctx context.Context, storage *remote.Storage, seg remote.Segment
 	r := &Remote{FS: vfs.NewMem(), Dir: filepath.Join(string(filepath.Separator), seg.Partition.String()), ctx: ctx, storage: storage, segment: seg, corrupt: corrupt}
 	r.Log = filepath.Join(r.Dir, segment.Name(seg.Start, segment.LogFile, ""))
 	r.objects = map[string]string{r.Log: storage.Object(&seg)}
-	return r, errors.Join(vfs.MkdirAll(r.FS, r.Dir, 0o755), vfs.WriteFileAtomic(r.FS, r.Log, nil))
+	return r, errors.Join(vfs.MkdirAll(r.FS, r.Dir, filemode.Dir), vfs.WriteFileAtomic(r.FS, r.Log, nil))
 }
 
 // IndexKinds returns the kinds of index that a remote segment has.

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/gregor-kafka/gregor/internal/storage/recovery"
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -62,7 +63,7 @@ func (g *guard) copyAside(path string, position, size int64, stem string) (strin
 	if err != nil || g.dryRun {
 		return aside, err
 	}
-	to, err := g.OpenFile(aside+temporarySuffix, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, info.Mode().Perm())
+	to, err := g.OpenFile(aside+temporarySuffix, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, filemode.OfCopy(info.Mode()))
 	if err != nil {
 		return "", err
 	}

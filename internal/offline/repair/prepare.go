@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/storage/txnindex"
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -42,7 +43,7 @@ func (j *job) prepare() error {
 		j.out.warn("%s: after a crash, the log may have been longer than the checkpoints and sources show", j.Path)
 	}
 	if j.missing {
-		err := j.fs.Mkdir(j.Path, 0o755)
+		err := j.fs.Mkdir(j.Path, filemode.Dir)
 		if err := errors.Join(err, j.fs.SyncDir(j.dir.Path)); err != nil {
 			return err
 		}
@@ -119,7 +120,7 @@ func (j *job) recordLoss(first, end int64) error {
 }
 
 func (j *job) createEmptySegment(base int64) error {
-	f, err := j.fs.OpenFile(segmentPath(j.Path, base, segment.LogFile), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	f, err := j.fs.OpenFile(segmentPath(j.Path, base, segment.LogFile), os.O_WRONLY|os.O_CREATE|os.O_EXCL, filemode.File)
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -142,7 +143,7 @@ func (d *outputDir) collectDir(l *leftovers, name, path string) error {
 
 // lockDir creates a directory, and takes the lock that brokers, repairs and restores hold on a log directory.
 func (d *outputDir) lockDir(dir string) error {
-	err := vfs.MkdirAll(d, dir, 0o755)
+	err := vfs.MkdirAll(d, dir, filemode.Dir)
 	if err == nil {
 		_, err = d.Lock(filepath.Join(dir, checkpoint.LockFile))
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -51,7 +52,7 @@ func openJournal(fsys vfs.FS, dir, selection string, continues bool) (_ *journal
 		}
 		j.size = int64(bytes.LastIndexByte(text, '\n') + 1)
 	}
-	if j.file, err = fsys.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o644); err != nil {
+	if j.file, err = fsys.OpenFile(path, os.O_RDWR|os.O_CREATE, filemode.File); err != nil {
 		return nil, err
 	}
 	if err = errors.Join(j.file.Truncate(j.size), j.file.Sync(), fsys.SyncDir(dir)); err == nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config/mode"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -131,7 +132,7 @@ func DecodeCommitted(b []byte) (Point, bool) {
 func (s *Store) SaveCommitted(sync bool) error {
 	c := s.Log.Committed()
 	b := Ancestry{{c.Epoch, c.Offset, c.Stamp}}.Encode()
-	file, err := s.opts.FS.OpenFile(filepath.Join(s.dir, CommittedFile), os.O_RDWR|os.O_CREATE, 0o644)
+	file, err := s.opts.FS.OpenFile(filepath.Join(s.dir, CommittedFile), os.O_RDWR|os.O_CREATE, filemode.File)
 	if err != nil {
 		return err
 	}

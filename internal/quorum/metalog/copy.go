@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -212,7 +213,7 @@ func setAside(o Options, c *Copy) error {
 func writeReceived(o Options, end OffsetAndEpoch, snapshot []byte) error {
 	dir := logDir(o.Dir)
 	name := end.String() + checkpoint.SnapshotSuffix + checkpoint.ReceivedSuffix
-	if err := errors.Join(vfs.MkdirAll(o.FS, dir, 0o755), o.FS.SyncDir(o.Dir)); err != nil {
+	if err := errors.Join(vfs.MkdirAll(o.FS, dir, filemode.Dir), o.FS.SyncDir(o.Dir)); err != nil {
 		return err
 	}
 	if err := vfs.WriteFileAtomic(privateFS{o.FS}, filepath.Join(dir, name), snapshot); err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -31,7 +32,7 @@ func Format(fsys vfs.FS, dir string, b Bootstrap, now int64) error {
 	if err := writeCheckpoint(&data, c, slices.Values(b.Records), metadata.LevelCurrent, 0, now); err != nil {
 		return err
 	}
-	if err := vfs.MkdirAll(fsys, logDir(dir), 0o755); err != nil {
+	if err := vfs.MkdirAll(fsys, logDir(dir), filemode.Dir); err != nil {
 		return err
 	}
 	path := filepath.Join(logDir(dir), bootstrapID.String()+checkpoint.SnapshotSuffix)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -19,7 +20,7 @@ func WriteRestored(fsys vfs.FS, dir string, img *metadata.Image, now int64) erro
 	if err := writeCheckpoint(&data, checkpointData{timestamp: now}, img.Records(), level, img.Epoch, now); err != nil {
 		return err
 	}
-	if err := vfs.MkdirAll(fsys, logDir(dir), 0o755); err != nil {
+	if err := vfs.MkdirAll(fsys, logDir(dir), filemode.Dir); err != nil {
 		return err
 	}
 	topicIDPath := filepath.Join(logDir(dir), checkpoint.PartitionMetadataFile)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config/mode"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -96,7 +97,7 @@ func (s *Store) createDir() error {
 	if s.exists(s.dir) {
 		return nil
 	}
-	if err := vfs.MkdirAll(s.opts.FS, s.dir, 0o755); err != nil {
+	if err := vfs.MkdirAll(s.opts.FS, s.dir, filemode.Dir); err != nil {
 		return err
 	}
 	return s.opts.FS.SyncDir(s.opts.Dir)

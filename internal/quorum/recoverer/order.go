@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -31,7 +32,7 @@ func (order *Order) Store(o metalog.Options) error {
 	if err != nil {
 		return err
 	}
-	if err := vfs.MkdirAll(o.FS, o.Dir, 0o755); err != nil {
+	if err := vfs.MkdirAll(o.FS, o.Dir, filemode.Dir); err != nil {
 		return err
 	}
 	return metalog.WritePrivate(o.FS, filepath.Join(o.Dir, orderFile), data)

@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"github.com/gregor-kafka/gregor/internal/storage/crc32c"
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -29,7 +30,7 @@ func scanChecksummed(line []byte, format string, args ...any) error {
 
 // writeAt writes into a file, which it creates if necessary, and does not sync it.
 func writeAt(fsys vfs.FS, path string, data []byte, position int64) error {
-	f, err := fsys.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o644)
+	f, err := fsys.OpenFile(path, os.O_RDWR|os.O_CREATE, filemode.File)
 	if err != nil {
 		return err
 	}

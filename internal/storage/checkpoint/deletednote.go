@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -65,7 +66,7 @@ func ReadDeletedNote(fsys vfs.FS, path string) (DeletedNote, error) {
 func WriteDeletedNote(fsys vfs.FS, path string, n DeletedNote) error {
 	n.Version = deletedNoteVersion
 	text, _ := json.Marshal(n) // its types cannot fail
-	f, err := fsys.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+	f, err := fsys.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, filemode.File)
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/recovery"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 )
 
 // ErrNotRepaired means that the batches of the other replica cannot replace a corrupt range.
@@ -116,7 +117,7 @@ func (l *Log) repair(base int64, m segmentRepair, beforeSwap []func() error) err
 // records.
 func (l *Log) saveCorruptBytes(s *segment.Segment, d segment.Damage) error {
 	name := fmt.Sprintf("%020d-%d.corrupt%s", d.First, d.End-1, recovery.AsideSuffix)
-	f, err := l.fs.OpenFile(filepath.Join(l.Dir(), name), os.O_WRONLY|os.O_CREATE, 0o644)
+	f, err := l.fs.OpenFile(filepath.Join(l.Dir(), name), os.O_WRONLY|os.O_CREATE, filemode.File)
 	if err != nil {
 		return err
 	}

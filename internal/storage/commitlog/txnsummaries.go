@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/storage/txnindex"
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -203,7 +204,7 @@ func segmentID(segments []*segment.Segment, i int, modified int64) txnindex.Segm
 // writeSummaryFile overwrites the file in place. It does not empty the file first, because a crash in between would
 // leave no list.
 func writeSummaryFile(fsys vfs.FS, path string, data []byte) error {
-	f, err := fsys.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o644)
+	f, err := fsys.OpenFile(path, os.O_WRONLY|os.O_CREATE, filemode.File)
 	if err != nil {
 		return err
 	}

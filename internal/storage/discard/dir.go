@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -23,7 +24,7 @@ func Create(fsys vfs.FS, logDir string, topicID uuid.UUID, n Note) (string, erro
 	if err != nil {
 		return "", err
 	}
-	if err := fsys.Mkdir(dir, 0o755); err != nil {
+	if err := fsys.Mkdir(dir, filemode.Dir); err != nil {
 		return "", err
 	}
 	err = n.Write(fsys, dir)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/dirmap"
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -199,7 +200,7 @@ func exceeds(waited, timeout time.Duration) bool { return timeout > 0 && waited 
 // probe writes and syncs a file of the given size.
 func (m *Monitor) probe(d *disk, size int64) error {
 	fsys, path := m.FS(), filepath.Join(d.path, ProbeFile)
-	f, err := fsys.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+	f, err := fsys.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, filemode.File)
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -70,7 +71,7 @@ func (d *Dir) Load(partitions int) (wanted int64, exhausted bool) {
 // probe writes and removes a file of the given size. That can succeed without free space, as it does for root on ext4.
 func (d *Dir) probe(size int64) error {
 	path := filepath.Join(d.path, checkpoint.DiskProbe)
-	f, err := d.ledger.fs.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o644)
+	f, err := d.ledger.fs.OpenFile(path, os.O_RDWR|os.O_CREATE, filemode.File)
 	if err != nil {
 		return err
 	}
@@ -88,7 +89,7 @@ func (d *Dir) Hold(l Level) error {
 	if want == 0 || complete || l.Free-(want-size) < l.Reserve/2 {
 		return nil
 	}
-	f, err := r.fs.OpenFile(r.path, os.O_RDWR|os.O_CREATE, 0o644)
+	f, err := r.fs.OpenFile(r.path, os.O_RDWR|os.O_CREATE, filemode.File)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/crc32c"
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -59,7 +60,7 @@ func (m *Manager) writeCleanState(d *dir, states cleanStates) {
 
 // writeHint overwrites a file without a sync. It is for files whose loss does no harm.
 func writeHint(fsys vfs.FS, path string, data []byte) error {
-	f, err := fsys.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
+	f, err := fsys.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, filemode.File)
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/internal/support/random"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -124,7 +125,7 @@ func newDir(path string, holdsLogs bool) *dir {
 // lockDir creates and locks a directory. An I/O error only takes the directory offline, but a lock that another process
 // holds fails the startup: a broker that was started twice by mistake must not continue with the other directories.
 func (m *Manager) lockDir(d *dir) error {
-	err := vfs.MkdirAll(m.cfg.FS, d.path, 0o755)
+	err := vfs.MkdirAll(m.cfg.FS, d.path, filemode.Dir)
 	if err == nil {
 		d.lock, err = m.cfg.FS.Lock(d.file(checkpoint.LockFile))
 	}

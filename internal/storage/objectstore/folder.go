@@ -16,6 +16,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -139,7 +140,7 @@ func (f *Folder) makeDir(dir string) error {
 	if err := f.checkRoot(); err != nil {
 		return err
 	}
-	return vfs.MkdirAll(f.fs, dir, 0o755&^f.denied)
+	return vfs.MkdirAll(f.fs, dir, filemode.Dir&^f.denied)
 }
 
 func (f *Folder) createTemporary() (vfs.File, error) {
@@ -150,7 +151,7 @@ func (f *Folder) createTemporary() (vfs.File, error) {
 	f.existed.Store(true)
 	for {
 		name := filepath.Join(dir, fmt.Sprintf("%d-%d", time.Now().UnixNano(), f.uploads.Add(1)))
-		if file, err := f.fs.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644&^f.denied); !errors.Is(err, fs.ErrExist) {
+		if file, err := f.fs.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, filemode.File&^f.denied); !errors.Is(err, fs.ErrExist) {
 			return file, err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -283,7 +284,7 @@ func (o *FS) Lock(name string) (io.Closer, error) {
 	if _, held := o.locks.LoadOrStore(name, l); held {
 		return nil, pathError("lock", name, vfs.ErrLocked)
 	}
-	if _, _, err := o.create(name, 0o644); err != nil {
+	if _, _, err := o.create(name, filemode.File); err != nil {
 		o.locks.Delete(name)
 		return nil, pathError("open", name, err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/crc32c"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -295,7 +296,7 @@ func (s *Snapshots) RestoreUnsynced(offsets []int64) {
 }
 
 func writeFile(fsys vfs.FS, path string, data []byte) error {
-	f, err := fsys.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
+	f, err := fsys.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, filemode.File)
 	if err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/storage/txnindex"
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -196,10 +197,10 @@ func (a *applier) view() txnindex.View {
 func (a *applier) createDir() error {
 	a.r.Epochs = epoch.Restore(a.FS, a.Dir, nil)
 	a.r.Producers = producer.NewState(a.r.End)
-	if err := vfs.MkdirAll(a.FS, filepath.Dir(a.Dir), 0o755); err != nil {
+	if err := vfs.MkdirAll(a.FS, filepath.Dir(a.Dir), filemode.Dir); err != nil {
 		return err
 	}
-	return a.FS.Mkdir(a.Dir, 0o755)
+	return a.FS.Mkdir(a.Dir, filemode.Dir)
 }
 
 // finishSwap removes the .swap suffix from the named files.

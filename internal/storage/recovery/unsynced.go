@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/storage/txnindex"
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -166,7 +167,7 @@ func (a *applier) copyPart(from, start, end, base int64) error {
 	defer source.Close()
 	path := filepath.Join(a.Dir, logName(base))
 	// The copy gets its name only when it is durable. After a crash, recovery removes a .cleaned file.
-	part, err := a.FS.OpenFile(path+segment.CleanedSuffix, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	part, err := a.FS.OpenFile(path+segment.CleanedSuffix, os.O_WRONLY|os.O_CREATE|os.O_EXCL, filemode.File)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"path/filepath"
 
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -50,7 +51,7 @@ func (n *fileSet) nameLocked(kind Kind) string {
 func (n *fileSet) open(kind Kind, flag int) (vfs.File, error) {
 	n.path.RLock()
 	defer n.path.RUnlock()
-	return n.fs.OpenFile(n.nameLocked(kind), flag, 0o644)
+	return n.fs.OpenFile(n.nameLocked(kind), flag, filemode.File)
 }
 
 func (n *fileSet) stat(kind Kind) (fs.FileInfo, error) {

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -35,7 +36,7 @@ func (o *newIndexFiles) create() error {
 	n.path.RLock()
 	defer n.path.RUnlock()
 	for i, kind := range indexKinds {
-		f, err := n.fs.OpenFile(o.pathLocked(kind), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
+		f, err := n.fs.OpenFile(o.pathLocked(kind), os.O_RDWR|os.O_CREATE|os.O_EXCL, filemode.File)
 		if err != nil {
 			return err
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/crc32c"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/support/bytereader"
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -95,7 +96,7 @@ func (c *Catalog) save(r *replay) {
 
 func (c *Catalog) writeSnapshot(r *replay) error {
 	temporary := c.o.Snapshot + ".tmp"
-	f, err := c.o.FS.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
+	f, err := c.o.FS.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, filemode.File)
 	if err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
@@ -72,7 +73,9 @@ func (a *archive) add(path string, write func(io.Writer) error) {
 	defer a.mu.Unlock()
 	var file io.Writer
 	if a.err == nil {
-		file, a.err = a.zip.CreateHeader(&zip.FileHeader{Name: path, Method: zip.Deflate, Modified: a.manifest.Created})
+		header := &zip.FileHeader{Name: path, Method: zip.Deflate, Modified: a.manifest.Created}
+		header.SetMode(filemode.File) // for the files that are extracted
+		file, a.err = a.zip.CreateHeader(header)
 	}
 	a.manifest.Files = append(a.manifest.Files, path)
 	if err := write(fileWriter{a, file}); err != nil {

@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 )
 
 // consoleFile is the file in LOG_DIR that receives the log of a daemon.
@@ -58,8 +59,8 @@ func defaultLogDir(binary string) string {
 // openConsole opens the daemon's log for appending. Kafka truncates this file, but it also has a server.log that keeps
 // the earlier runs.
 func openConsole(dir string) (*os.File, error) {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := os.MkdirAll(dir, filemode.Dir); err != nil {
 		return nil, err
 	}
-	return os.OpenFile(filepath.Join(dir, consoleFile), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	return os.OpenFile(filepath.Join(dir, consoleFile), os.O_WRONLY|os.O_CREATE|os.O_APPEND, filemode.File)
 }

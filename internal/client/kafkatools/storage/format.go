@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -89,7 +90,7 @@ func (n *node) role(dir string, voters []metalog.VoterInfo) (string, uuid.UUID) 
 // write formats one directory. meta.properties comes last, so that a directory is unformatted again after a crash.
 func (n *node) write(dir string, meta checkpoint.MetaProperties, bootstrap metalog.Bootstrap) error {
 	now := time.Now()
-	if err := vfs.MkdirAll(vfs.OS, dir, 0o755); err != nil {
+	if err := vfs.MkdirAll(vfs.OS, dir, filemode.Dir); err != nil {
 		return err
 	}
 	if dir == n.metadataDir && n.isController() {
