@@ -19,6 +19,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/gregor-kafka/gregor"
+	"github.com/gregor-kafka/gregor/vfs"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -148,19 +149,22 @@ func TestStartErrors(t *testing.T) {
 func TestDirectoryInUse(t *testing.T) {
 	dir := t.TempDir()
 	b := start(t, dir)
-	before := settledTree(t, dir)
-	_, err := gregor.Start(testContext(t), gregor.Options{DataDir: dir, Listen: "127.0.0.1:0"})
-	if err == nil || !strings.Contains(err.Error(), dir) || !strings.Contains(err.Error(), "in use") {
-		t.Errorf("a second broker on %s: %v", dir, err)
+	socket := filepath.Join(dir, "gregor.sock")
+	before, _ := os.Lstat(socket) // nil where the path is too long for a socket
+	for _, fsys := range []vfs.FS{nil, readOnlyFS{vfs.OS, t}} { // only a broker on the host's file system has a socket
+		_, err := gregor.Start(testContext(t), gregor.Options{DataDir: dir, Listen: "127.0.0.1:0", FS: fsys})
+		if err == nil || !strings.Contains(err.Error(), dir) || !strings.Contains(err.Error(), "in use") {
+			t.Errorf("a second broker on %s: %v", dir, err)
+		}
 	}
-	if diff := cmp.Diff(before, tree(t, dir)); diff != "" {
-		t.Errorf("the data directory changed (-before +after):\n%s", diff)
+	if after, err := os.Lstat(socket); before != nil && (err != nil || !os.SameFile(before, after)) {
+		t.Errorf("the first broker has lost its socket: %v", err)
 	}
 	produce(t, connect(t, b.Addr(), kgo.AllowAutoTopicCreation()), numbered("orders", 0, 1)...)
 
 	// A node with another ID cannot use the directory either.
 	stop(t, b)
-	_, err = gregor.Start(testContext(t), gregor.Options{DataDir: dir, Listen: "127.0.0.1:0", Set: []string{"node.id=77"}})
+	_, err := gregor.Start(testContext(t), gregor.Options{DataDir: dir, Listen: "127.0.0.1:0", Set: []string{"node.id=77"}})
 	if err == nil || !strings.Contains(err.Error(), "77") {
 		t.Errorf("another node on %s: %v", dir, err)
 	}

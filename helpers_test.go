@@ -4,12 +4,9 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -17,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor"
+	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // testTimeout limits every wait in a test.
@@ -147,23 +145,35 @@ func tree(t *testing.T, dir string) map[string]int64 {
 	return files
 }
 
-// settledTree is like tree, for a broker that has just started. It waits until the files that startup writes in the
-// background exist, and no temporary file remains.
-func settledTree(t *testing.T, dir string) map[string]int64 {
-	t.Helper()
-	for ctx := testContext(t); ; {
-		files, err := walk(dir)
-		_, begun := files[filepath.Join(dir, "__cluster_metadata-0", "leader-epoch-checkpoint")]
-		_, applied := files[filepath.Join(dir, "gregor-applied-metadata")]
-		if err == nil && begun && applied && !slices.ContainsFunc(slices.Collect(maps.Keys(files)), func(path string) bool { return strings.HasSuffix(path, ".tmp") }) {
-			return files
-		}
-		if ctx.Err() != nil {
-			t.Fatalf("%s does not settle: %v", dir, err)
-		}
-		runtime.Gosched()
-	}
+// readOnlyFS fails the test on each attempt to change a file. Unlike a comparison of two listings, it is not affected by
+// what a running broker writes to the same directory.
+type readOnlyFS struct {
+	vfs.FS
+	t *testing.T
 }
+
+func (f readOnlyFS) reject(action, name string) error {
+	f.t.Errorf("an attempt to %s %s", action, name)
+	return fs.ErrPermission
+}
+
+func (f readOnlyFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	if flag != os.O_RDONLY {
+		return nil, f.reject("write", name)
+	}
+	return f.FS.OpenFile(name, flag, perm)
+}
+
+func (f readOnlyFS) Mkdir(name string, _ fs.FileMode) error {
+	if _, err := f.Stat(name); err == nil {
+		return fs.ErrExist
+	}
+	return f.reject("create", name)
+}
+
+func (f readOnlyFS) Remove(name string) error                  { return f.reject("remove", name) }
+func (f readOnlyFS) Rename(name, _ string) error               { return f.reject("rename", name) }
+func (f readOnlyFS) SetModTime(name string, _ time.Time) error { return f.reject("touch", name) }
 
 // copyTree copies the directory of a running broker. It starts over if a file is renamed during the copy.
 func copyTree(t *testing.T, to, from string) {
