@@ -150,7 +150,7 @@ func TestAnonymousAccess(t *testing.T) {
 
 		// A cluster without users ignores the credentials that a client has for another registry.
 		n.users = nil
-		n.start()
+		n.start("gregor.accept.open.access=true")
 		basic(n.Client, "alice", "wrong").Want("GET /subjects", "", `["s"]`)
 		n.wantText(n.cluster.Captured.String(), "the schema registry has no authentication")
 	})

@@ -125,7 +125,7 @@ func TestNewAuthorityOutlivesRestarts(t *testing.T) {
 	runSecured(t, func(f *securedCluster) {
 		set := []string{
 			"controller.quorum.voters=1@n1:9093", "controller.listener.names=C", "inter.broker.listener.name=L", "listeners=L://n1:9092,C://n1:9093",
-			"ssl.client.auth=required", "ssl.keystore.location=first", "ssl.truststore.location=first-ca",
+			"gregor.accept.open.controller=true", "ssl.client.auth=required", "ssl.keystore.location=first", "ssl.truststore.location=first-ca",
 		}
 		first, removed := f.ca.CertPEM(), f.clientTLS("c")
 		f.files.Store("first-ca", first)

@@ -113,8 +113,8 @@ func (h reportHandler) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
-// CheckDirs adds an error to a report if Start would reject the log directories because they depend on ZooKeeper. It
-// takes no lock and writes nothing, so Kafka may be running. It does nothing if the report already has an error.
+// CheckDirs adds an error to a report if Start would reject the log directories because they depend on ZooKeeper, or
+// had more protection. It takes no lock and writes nothing, so Kafka may be running. It does nothing if the report already has an error.
 func CheckDirs(fsys vfs.FS, c *config.Broker, report *config.Report) {
 	if report.Err() != nil || len(c.LogDirs()) == 0 {
 		return
@@ -127,7 +127,8 @@ func CheckDirs(fsys vfs.FS, c *config.Broker, report *config.Report) {
 		meta, err := checkpoint.ReadMetaProperties(fsys, filepath.Join(dir, checkpoint.MetaPropertyFile))
 		e.Logs.Dirs = append(e.Logs.Dirs, logdir.FoundDir{Path: dir, HasMeta: err == nil, Meta: meta})
 	}
-	store, img, err := metalog.Open(metalog.Options{FS: fsys, Dir: c.MetadataLogDir(), Mode: e.Mode, Logger: slog.New(slog.DiscardHandler), Now: time.Now})
+	log := metalog.Options{FS: fsys, Dir: c.MetadataLogDir(), Mode: e.Mode, Logger: slog.New(slog.DiscardHandler), Now: time.Now}
+	store, img, err := metalog.Open(log)
 	if err != nil {
 		report.Add(config.SeverityInfo, "the log directories were not checked, because the metadata log cannot be read: "+err.Error())
 		return
@@ -137,4 +138,6 @@ func CheckDirs(fsys vfs.FS, c *config.Broker, report *config.Report) {
 	for _, err := range ownership.CheckZooKeeper(e, dircheck.Permissions(c)).Errors {
 		report.AddError(err)
 	}
+	log.NodeID = e.Logs.Dirs[0].Meta.NodeID
+	reportProtection(log, c, report)
 }

@@ -65,6 +65,9 @@ func (b *Broker) checkOwnership(c *config.Broker, found logdir.Inspection) error
 	if err := b.dirs.Check(c, e, may); err != nil {
 		return err
 	}
+	if err := b.checkStoredProtection(c, found.NodeID); err != nil {
+		return err
+	}
 	if b.dirs.Result.Refetches && !may.AcceptLoss {
 		q.AwaitLostLog()
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
 
+	"github.com/gregor-kafka/gregor/internal/broker/channels"
 	"github.com/gregor-kafka/gregor/internal/broker/disks"
 	"github.com/gregor-kafka/gregor/internal/broker/lifecycle"
 	"github.com/gregor-kafka/gregor/internal/config"
@@ -39,6 +40,7 @@ func (b *Broker) register(ctx context.Context, c *config.Broker) error {
 	r.Features = append(r.Features, b.registry.Features()...)
 	r.Features = append(r.Features, controller.AnnounceHeapLimit(b.env.Memory())...)
 	r.Features = append(r.Features, mirrorstate.Announce())
+	r.Features = append(r.Features, channels.Protection(c).Announce())
 	r.Features = append(r.Features, undeletestate.Announce(b.gracePeriod(c))...)
 	if b.timings.DetectsSilence {
 		r.Features = append(r.Features, liveness.Announce(b.timings.HeartbeatInterval))
@@ -78,6 +80,10 @@ func (b *Broker) register(ctx context.Context, c *config.Broker) error {
 	if err := b.channels.Settle(); err != nil {
 		return err
 	}
+	if err := b.checkProtection(c, b.quorum.Image(), r.ID); err != nil {
+		return err
+	}
+	b.watchProtection(c, func(*metadata.Image) bool { return true })
 	b.directories = disks.StartReports(disks.ReportOptions{
 		Controller: b.controller, Broker: b.logs.NodeID(), Epoch: epoch,
 		Timeout: c.Milliseconds("log.dir.failure.timeout.ms"), Fail: b.fail, Logger: b.logger,

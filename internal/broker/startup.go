@@ -298,7 +298,7 @@ func (b *Broker) serveRegistry(_ context.Context, c *config.Broker) error {
 }
 
 // runAsController is the last startup step of a dedicated controller, which has no partitions and no clients.
-func (b *Broker) runAsController(context.Context, *config.Broker) error {
+func (b *Broker) runAsController(_ context.Context, c *config.Broker) error {
 	b.listeners = b.member.Sockets
 	b.startLimiter(b.member.Server)
 	caughtUp := false
@@ -314,6 +314,7 @@ func (b *Broker) runAsController(context.Context, *config.Broker) error {
 			}
 		}
 	})
+	b.watchProtection(c, b.member.IsRegistered)
 	b.watchQuorum()
 	b.web.Collect(web.Requests(b.member.API()))
 	b.collectQuorum()

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/accessstate"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/support/security"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
@@ -55,6 +56,11 @@ func (c *Controller) CreateACLs(ctx context.Context, list []acl.Binding) ([]ACLR
 func createACLs(
 	img *metadata.Image, list []acl.Binding, g decisionContext,
 ) (records []metadata.Record, results []ACLResult, _ error) {
+	// A broker that cannot enforce ACLs stops when the first one appears, and a request must not cause that outage.
+	if ids := accessstate.WithoutAuthorizer(img); ids != nil {
+		return nil, nil, reject(SecurityDisabled, "No Authorizer is configured on the brokers %v, so they would not enforce "+
+			"ACLs. Restart them with authorizer.class.name first.", ids)
+	}
 	missing := make(map[acl.Binding]bool, len(list))
 	source := g.source()
 	for _, b := range list {

@@ -21,6 +21,7 @@ const (
 	InvalidConfig               Kind = "INVALID_CONFIG"
 	NotController               Kind = "NOT_CONTROLLER"
 	InvalidRequest              Kind = "INVALID_REQUEST"
+	SecurityDisabled            Kind = "SECURITY_DISABLED"
 	NotLeaderOrFollower         Kind = "NOT_LEADER_FOR_PARTITION"
 	PreferredLeaderNotAvailable Kind = "PREFERRED_LEADER_NOT_AVAILABLE"
 	EligibleLeadersNotAvailable Kind = "ELIGIBLE_LEADERS_NOT_AVAILABLE"

@@ -44,5 +44,6 @@
 // # Subpackages
 //
 //	mirrorstate, registrystate, undeletestate  what the metadata stores for these features
+//	accessstate                                how each broker protects its records
 //	gen, fieldtable                            the generator of the records, and the parser of their definitions
 package metadata

@@ -57,7 +57,7 @@ func anonymousListeners(c *config.Broker) (names []string) {
 
 func votesAnonymously(c *config.Broker) bool {
 	name := c.ControllerListener()
-	protocol, _ := c.ProtocolOf(name) // validated at startup
+	protocol := protocolOf(c, name)
 	return protocol == security.Plaintext || protocol == security.SSL && c.Channel(name).String("ssl.client.auth") == "none"
 }
 

@@ -86,6 +86,9 @@ func (cs *Set) SetUp(ctx context.Context, c *config.Broker) error {
 	}
 	cs.mu.config = c
 	var errs []error
+	if err := cs.checkControllerAccess(c, listeners); err != nil {
+		errs = append(errs, err)
+	}
 	for _, l := range listeners {
 		if l.Controller && !c.Mode().Controller() {
 			continue // this node does not open the controller listeners

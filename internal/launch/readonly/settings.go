@@ -3,6 +3,7 @@ package readonly
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"math"
 	"net"
@@ -16,6 +17,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/accessstate"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
@@ -52,7 +55,9 @@ func (v *View) configure(context.Context) error {
 	if cmp.Or(written["log.retention.ms"], written["log.retention.minutes"], written["log.retention.hours"]) == "" {
 		set["log.retention.ms"] = "-1" // the former default is unknown, and a copy must not delete records on a guess
 	}
-	v.configureAccess(set)
+	if err := v.configureAccess(set); err != nil {
+		return err
+	}
 
 	o.Set = slices.Clone(o.Set)
 	for _, key := range slices.Sorted(maps.Keys(set)) {
@@ -70,13 +75,18 @@ func (v *View) configure(context.Context) error {
 
 // configureAccess adds the listeners and the authorizer. The stored users and ACLs apply unless the operator has configured
 // listeners or an authorizer.
-func (v *View) configureAccess(set map[string]string) {
+func (v *View) configureAccess(set map[string]string) error {
 	o, written := v.o.Broker, v.o.Written
 	listeners, protocol := withoutControllers(written, "listeners"), "PLAINTEXT"
 	authentication := "the configured listeners"
 	if o.Listen != "" || listeners == "" {
 		authentication = "no authentication"
-		if mechanisms := v.scramMechanisms(); mechanisms != nil {
+		mechanisms := v.scramMechanisms()
+		if mechanisms == nil && o.Listen == "" && v.had(accessstate.Login) {
+			return errors.New("the former brokers needed a login, but the metadata has no SCRAM users. Pass a former broker's " +
+				"--config, or --listen " + gregor.DefaultListen + " to serve clients without a login")
+		}
+		if mechanisms != nil {
 			protocol, authentication = "SASL_PLAINTEXT", "the users of the metadata, with "+strings.Join(mechanisms, " or ")
 			set["sasl.enabled.mechanisms"], set["sasl.mechanism.inter.broker.protocol"] = strings.Join(mechanisms, ","), mechanisms[0]
 		}
@@ -98,8 +108,8 @@ func (v *View) configureAccess(set map[string]string) {
 
 	authorizer, isWritten := written[authorizerKey]
 	authorization := "no ACLs"
-	if !isWritten && v.hasACLs() {
-		authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+	if !isWritten && (v.hasACLs() || v.had(accessstate.Authorizer)) {
+		authorizer = config.StandardAuthorizer
 		set[authorizerKey] = authorizer
 	}
 	if authorizer != "" {
@@ -110,6 +120,12 @@ func (v *View) configureAccess(set map[string]string) {
 		v.warn(problem.ReadOnlyUnprotected, "every host that reaches "+listeners+" can read all records, because there is no authentication and there are no ACLs",
 			"listen on 127.0.0.1, or configure listeners that authenticate")
 	}
+	return nil
+}
+
+// had reports whether any of the former brokers had a kind of protection.
+func (v *View) had(fact accessstate.Protection) bool {
+	return slices.ContainsFunc(v.stored.Brokers(), func(b *metadata.Broker) bool { return accessstate.Of(b).Has(fact) })
 }
 
 // withoutControllers returns a list of listeners without those of the controller.

@@ -146,7 +146,7 @@ func (p *plan) accessRecords(s *archive.Snapshot) (records []metadata.Record) {
 		})
 	}
 	if records != nil {
-		p.warnf("the restored ACLs apply only if the new brokers have authorizer.class.name")
+		p.warnf("the backup has ACLs, so the new brokers start only with authorizer.class.name")
 	}
 	for _, q := range s.Quotas {
 		var entity []metadata.EntityData

@@ -1,0 +1,70 @@
+package channels
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/accessstate"
+	"github.com/gregor-kafka/gregor/internal/support/security"
+)
+
+// AcceptOpenAccessKey is the key with which an operator asks for less protection than the records have had.
+const AcceptOpenAccessKey = "gregor.accept.open.access"
+
+// Protection returns how a configuration protects the node's records.
+func Protection(c *config.Broker) (p accessstate.Protection) {
+	if c.String("authorizer.class.name") != "" {
+		p |= accessstate.Authorizer
+	}
+	if openClientListeners(c) == nil {
+		p |= accessstate.Login
+	}
+	if c.Bool(AcceptOpenAccessKey) {
+		p |= accessstate.AcceptsOpen
+	}
+	return p
+}
+
+// openClientListeners returns the listeners for clients or brokers that accept User:ANONYMOUS.
+func openClientListeners(c *config.Broker) (open []config.Listener) {
+	listeners, _ := c.Listeners() // validated at startup
+	for _, l := range listeners {
+		if !l.Controller && AllowsAnonymous(c, l) {
+			open = append(open, l)
+		}
+	}
+	return open
+}
+
+// CheckProtection returns an error if a node with this configuration would give the records of a cluster more readers,
+// unless the operator has accepted that.
+func CheckProtection(c *config.Broker, img *metadata.Image, node int32) error {
+	if c.Bool(AcceptOpenAccessKey) {
+		return nil
+	}
+	const meant = " If that is meant, set " + AcceptOpenAccessKey + "=true; see docs/security.md#restarts"
+	hasAuthorizer := Protection(c).Has(accessstate.Authorizer)
+	if reason := accessstate.NeedsAuthorizer(img, node); reason != "" && !hasAuthorizer {
+		return fmt.Errorf("no authorizer is configured, but %s, so clients could read records that are closed to them. "+
+			"Start with the cluster's configuration, or set authorizer.class.name=%s and super.users."+meant, reason, config.StandardAuthorizer)
+	}
+	open := openClientListeners(c)
+	if open == nil || hasAuthorizer && !anonymousGains(c, img) {
+		return nil
+	}
+	if reason := accessstate.NeedsLogin(img, node); reason != "" {
+		return fmt.Errorf("listener %s needs no login, but %s, so anyone who reaches it could read records. "+
+			"Start with the cluster's configuration, or check listeners and ssl.client.auth."+meant, open[0].Name, reason)
+	}
+	return nil
+}
+
+// anonymousGains reports whether the authorizer would give User:ANONYMOUS rights that were meant for users who log in.
+func anonymousGains(c *config.Broker, img *metadata.Image) bool {
+	if slices.Contains(c.SuperUsers(), string(security.Anonymous)) { // somebody has asked for that
+		return false
+	}
+	return c.Bool("allow.everyone.if.no.acl.found") || accessstate.AllowsAnyUser(img)
+}

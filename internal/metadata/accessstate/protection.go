@@ -1,0 +1,70 @@
+// Package accessstate reads and writes what the metadata log says about the protection of records, and decides whether a
+// node may serve them (docs/security.md#restarts).
+//
+// Protection comes from lines of a file, which can get lost. So each broker announces it in its registration, where the
+// next startup and the other nodes find it.
+package accessstate
+
+import (
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/support/security"
+)
+
+// A Protection is a set of facts about a node. The values are stored.
+type Protection int16
+
+const (
+	// Announced means that the other facts are complete. Kafka's brokers, and those up to release 0.6, announce nothing.
+	Announced Protection = 1 << iota
+	// Authorizer means that the node enforces ACLs.
+	Authorizer
+	// Login means that no listener for clients or brokers accepts User:ANONYMOUS.
+	Login
+	// AcceptsOpen means that the operator has asked for no more than that.
+	AcceptsOpen
+)
+
+// Has reports whether p includes a fact.
+func (p Protection) Has(fact Protection) bool { return p&fact != 0 }
+
+// Announce returns the feature for a broker's registration.
+func (p Protection) Announce() metadata.BrokerFeature {
+	return metadata.BrokerFeature{Name: extension.ProtectionFeature, MaxSupportedVersion: int16(p | Announced)}
+}
+
+// Of returns what a registration, which may be nil, shows of a broker's protection.
+func Of(b *metadata.Broker) Protection {
+	if b == nil {
+		return 0
+	}
+	for _, f := range b.Features {
+		if f.Name == extension.ProtectionFeature {
+			return Protection(f.MaxSupportedVersion)
+		}
+	}
+	if allEndpoints(b, security.Protocol.SASL) {
+		return Login
+	}
+	return 0
+}
+
+// allEndpoints reports whether a broker has endpoints, and all of their protocols are of one kind. A broker that a restore
+// has registered has none.
+func allEndpoints(b *metadata.Broker, isOfKind func(security.Protocol) bool) bool {
+	isOther := func(e metadata.BrokerEndpoint) bool { return !isOfKind(security.Protocol(e.SecurityProtocol)) }
+	return len(b.Endpoints) > 0 && !slices.ContainsFunc(b.Endpoints, isOther)
+}
+
+// WithoutAuthorizer returns the running brokers that would have to stop if the cluster had ACLs.
+func WithoutAuthorizer(img *metadata.Image) (ids []int32) {
+	for _, b := range img.Brokers() {
+		p := Of(b)
+		if !b.Fenced && p.Has(Announced) && !p.Has(Authorizer|AcceptsOpen) {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids
+}
