@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/gregor-kafka/gregor/internal/support/properties"
 )
 
 // A rule applies if its pattern matches the whole subject. Kafka 4.5 and gregor build the name from that match. Kafka up to
@@ -20,11 +22,17 @@ import (
 // checkUnambiguous returns an error for the first rule whose names depend on the method.
 func (list rules) checkUnambiguous() error {
 	for _, r := range list {
-		if cause := r.ambiguity(); cause != "" {
-			return fmt.Errorf("`%s` can give other user names than in Kafka up to 4.4 and in gregor's earlier releases, because %s. "+
-				"Write `%s` to build the name from the match of the whole subject, and check that the ACLs, quotas and super.users have those names",
-				r.spelledWith(r.pattern), cause, r.spelledWith(anchored(r.pattern)))
+		cause := r.ambiguity()
+		if cause == "" {
+			continue
 		}
+		rewritten := "`" + r.spelledWith(anchored(r.pattern)) + "`"
+		if strings.Contains(rewritten, `\`) {
+			rewritten += " (in a properties file or a variable: " + properties.Escape(rewritten) + ")"
+		}
+		return fmt.Errorf("`%s` can give other user names than in Kafka up to 4.4 and in gregor's earlier releases, because %s. "+
+			"Write %s to build the name from the match of the whole subject, and check that the ACLs, quotas and super.users have those names",
+			r.spelledWith(r.pattern), cause, rewritten)
 	}
 	return nil
 }

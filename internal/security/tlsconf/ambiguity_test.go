@@ -69,6 +69,7 @@ func TestAmbiguousRules(t *testing.T) {
 	f(`RULE:(?m)^CN=([^,]*?)$/<$1>/`, "CN=a\nb", "<a>\nb", "<a\nb>")
 	f(`RULE:(.*)/$1@EXAMPLE/`, "CN=bob", "CN=bob@EXAMPLE@EXAMPLE", "CN=bob@EXAMPLE")
 	f(`RULE:.*$/x\/y/`, "CN=bob", "x/yx/y", "x/y")
+	contains(t, must(parseRules(`RULE:CN=(\w+?)/$1/`)).checkUnambiguous(), `RULE:^(?:CN=(\\w+?))$/$1/`)
 }
 
 // A pattern with too many states counts as ambiguous, and its rewritten form does not.
