@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
@@ -130,4 +131,9 @@ func addACLsList(f *adminFamily) {
 	cmd.Flags().BoolVar(&asKafka, "as-kafka", false, "print the kafka-acls.sh commands that create the ACLs")
 	cmd.MarkFlagsMutuallyExclusive("as-kafka", "output")
 	cmd.MarkFlagsMutuallyExclusive("as-kafka", "json")
+}
+
+// addWiderAccessFlag adds the flag that every command has which copies or renames records.
+func addWiderAccessFlag(f *pflag.FlagSet, value *bool) {
+	f.BoolVar(value, acl.WiderAccessFlag, false, "copy records even if more clients could read them than before, or if that is unknown")
 }

@@ -40,7 +40,7 @@ With --topics, the command instead creates those topics in a running gregor clus
 topic; --suffix gives the restored ones other names. They are read-only until all are complete.
 
 If restored records are past their retention, or will be within an hour, the command needs --keep-all or --allow-expiry.
-See docs/backup.md.`,
+If they would get more readers than they had, it needs other ACLs or --allow-wider-access. See docs/backup.md.`,
 		Example: `  gregor backup restore /mnt/backups --topics orders --suffix .restored
   gregor backup restore /mnt/backups --dry-run
   gregor backup restore /mnt/backups --data restored --nodes 1

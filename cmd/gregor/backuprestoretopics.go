@@ -93,6 +93,7 @@ func (r *backupRestoreFlags) restoreTopics(ctx context.Context, client *admin.Cl
 		return selected && !slices.Contains(r.Exclude, name) && (id == "" || !slices.Contains(r.Exclude, id))
 	}
 	t.Repository, t.Consent = r.Archive, archive.Consent{KeepAll: r.KeepAll, AllowExpiry: r.AllowExpiry}
+	t.AllowWiderAccess = r.AllowWiderAccess
 	t.Snapshot, err = r.Archive.Choose(ctx, archive.Selection{Backup: r.Backup, Time: r.Time, Topics: selects, Found: found, WithoutAccess: true})
 	if err != nil {
 		return nil, err

@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/admin/profile"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
@@ -22,7 +23,8 @@ func addMirrorCreate(f *adminFamily) {
 		Args: cobra.MatchAll(cobra.ExactArgs(1), func(_ *cobra.Command, args []string) error { return mirroring.CheckName(args[0]) }),
 		Long: `Start copying topics from another cluster, with their configs and group offsets. Topics that match later are
 copied too. The brokers connect to the source, so --from must work from there. --dry-run reports missing
-permissions, unreachable brokers, conflicts and sizes.
+permissions, unreachable brokers, conflicts and sizes. A topic that would have more readers here than at the source
+is not copied without --allow-wider-access.
 
 Secrets in the file of --from-config are never sent or stored. The mirror stores references to that file, so every
 broker needs it at the same absolute path, inside a directory of the broker config gregor.mirror.secrets.dirs.
@@ -112,6 +114,7 @@ func (d *definitionFlags) register(cmd *cobra.Command) (names []string) {
 	f.StringVar(&g.Groups, "groups", "", "copy the offsets of the groups whose whole name matches this `regex` (default: all groups)")
 	f.BoolVar(&g.ACLs, "acls", false, "also copy ACLs")
 	f.BoolVar(&g.Quotas, "quotas", false, "also copy client quotas")
+	addWiderAccessFlag(f, &g.AllowWiderAccess)
 	f.StringSliceVar(&g.Without, "without", nil, "be ready for a failover although this cluster lacks the source's users, acls, schemas or user:NAME, as a comma-separated `list`")
 	f.BoolVar(&g.Failback, "failback", false, "take over local topics that have the source's topic IDs, and copy only the difference")
 	f.Int16Var(&g.ReplicationFactor, "replication-factor", 0, "`replicas` of each new copy (default: the cluster's default)")
@@ -156,6 +159,7 @@ func (d *definitionFlags) merge(c *call, into mirroring.Definition) (mirroring.D
 		"groups":             func() { into.Groups = g.Groups },
 		"acls":               func() { into.ACLs = g.ACLs },
 		"quotas":             func() { into.Quotas = g.Quotas },
+		acl.WiderAccessFlag:  func() { into.AllowWiderAccess = g.AllowWiderAccess },
 		"without":            func() { into.Without = g.Without },
 		"failback":           func() { into.Failback = g.Failback },
 		"replication-factor": func() { into.ReplicationFactor = g.ReplicationFactor },

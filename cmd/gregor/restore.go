@@ -29,6 +29,7 @@ func addRestoreFlags(cmd *cobra.Command) *restoreFlags {
 	r, f := &restoreFlags{Options: restore.Options{FS: vfs.OS, Random: random.Host("restore"), Now: time.Now}}, cmd.Flags()
 	f.StringVarP(&r.Dir, "data", "d", "", "new data `directory`")
 	f.BoolVar(&r.KeepAll, "keep-all", false, "give the topics that have restored records unlimited retention")
+	addWiderAccessFlag(f, &r.AllowWiderAccess)
 	f.BoolVar(&r.DryRun, "dry-run", false, "report what would be restored, and write nothing")
 	f.Int32SliceVar(&r.Brokers, "nodes", nil, "`IDs` of the new cluster's brokers (default: the nodes in the backup, or 1)")
 	f.Int32SliceVar(&r.Controllers, "controllers", nil, "`IDs` of the new cluster's controllers that are not brokers")

@@ -29,6 +29,7 @@ func tierRestoreCommand() *cobra.Command {
 		Long: `Build the data directories of a new cluster from a bucket, after the disks of a cluster were lost. The new
 cluster has the topics, configs, ACLs and group offsets of the bucket's backup, and every uploaded record. The
 command reports what is missing. A bucket that Apache Kafka wrote has no backup, and gives only topics and records.
+A restore that cannot use the bucket's backup loses its ACLs, so it needs --allow-wider-access.
 
 With --to, the command copies the segments to the new cluster's own tier, and only reads the source. With
 --take-over it copies nothing, and the new cluster uploads to the source and deletes from it. That fences the lost

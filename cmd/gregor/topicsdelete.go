@@ -168,7 +168,7 @@ func purgeDeletedTopic(c *call, id uuid.UUID) error {
 }
 
 func addTopicsUndelete(f *adminFamily) {
-	var name string
+	var o admin.UndeleteOptions
 	var id uuid.UUID
 	cmd := f.add(&cobra.Command{
 		Use: "undelete TOPIC", Short: "Bring back a deleted topic with its records, configs and group offsets", Args: cobra.ExactArgs(1),
@@ -176,17 +176,19 @@ func addTopicsUndelete(f *adminFamily) {
 group offsets. "gregor topics list --deleted" lists those topics.
 
 If a partition has no complete copy on a running broker, the command fails and changes nothing. If another topic
-has the name by now, choose a new one with --as, or delete the other topic first.`,
+has the name by now, choose a new one with --as, or delete the other topic first. It also fails if the ACLs
+would give the topic more readers than it had.`,
 		Example: "  gregor topics undelete orders\n  gregor topics undelete orders --as orders-old\n  gregor topics undelete --regex 'orders-.*'",
 	}, func(c *call) error {
 		if isSet(c.cmd, "regex") {
-			return undeleteMatching(c)
+			return undeleteMatching(c, o)
 		}
 		t, err := c.client.FindDeletedTopic(c.ctx, c.args[0], id)
 		if err != nil {
 			return err
 		}
-		u, err := c.client.UndeleteTopic(c.ctx, t, name, c.dryRun())
+		o.ValidateOnly = c.dryRun()
+		u, err := c.client.UndeleteTopic(c.ctx, t, o)
 		switch {
 		case err != nil:
 			return err
@@ -195,7 +197,8 @@ has the name by now, choose a new one with --as, or delete the other topic first
 		}
 		return writeUndeleted(c, render.Undeleted, u)
 	})
-	cmd.Flags().StringVar(&name, "as", "", "the `name` that the topic gets, instead of its own")
+	cmd.Flags().StringVar(&o.As, "as", "", "the `name` that the topic gets, instead of its own")
+	addWiderAccessFlag(cmd.Flags(), &o.AllowWiderAccess)
 	addTopicIDFlag(cmd, &id, "the topic `ID`, if several deleted topics have the name")
 	addChangeFlags(cmd)
 	addRegexFlag(cmd)
@@ -203,7 +206,7 @@ has the name by now, choose a new one with --as, or delete the other topic first
 }
 
 // undeleteMatching undeletes the topics that match the argument. It reports those that cannot be undeleted, and continues with the others.
-func undeleteMatching(c *call) error {
+func undeleteMatching(c *call, o admin.UndeleteOptions) error {
 	l, err := c.client.ListDeletedTopics(c.ctx)
 	if err != nil {
 		return err
@@ -227,7 +230,8 @@ func undeleteMatching(c *call) error {
 				failures = errors.Join(failures, fmt.Errorf("%d deleted topics have the name %s; undelete one by its name and --id", copies[t.Name], t.Name))
 				return true
 			}
-			u, err := c.client.UndeleteTopic(c.ctx, t, "", validateOnly)
+			o.ValidateOnly = validateOnly
+			u, err := c.client.UndeleteTopic(c.ctx, t, o)
 			failures = errors.Join(failures, err)
 			if err == nil {
 				done = append(done, undeletedTopic{u, u.ID.String()})

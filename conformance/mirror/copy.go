@@ -67,8 +67,12 @@ func (s *suite) useProducerIDs(ctx context.Context) error {
 	return s.target.produce(ctx, kgo.NoCompression(), sample("local", "local", 1, 1)...)
 }
 
-// create runs `gregor mirror create` with the client properties file of that name.
+// create runs `gregor mirror create` with the client properties file of that name. Only the source has an authorizer.
 func (s *suite) create(ctx context.Context, mirror, file string, flags ...string) (string, error) {
+	return s.createChecked(ctx, mirror, file, append(flags, "--allow-wider-access")...)
+}
+
+func (s *suite) createChecked(ctx context.Context, mirror, file string, flags ...string) (string, error) {
 	return s.mirror(ctx, append([]string{"create", mirror, "--from", s.secure, "--from-config", filepath.Join(s.secrets, file+".properties")}, flags...)...)
 }
 
@@ -88,6 +92,9 @@ func (s *suite) tryMechanisms(ctx context.Context) error {
 func (s *suite) tryWrongUsers(ctx context.Context) error {
 	if out, err := s.create(ctx, mainMirror, "wrong-password", "--topics", ".*"); err == nil || !strings.Contains(out, "authentication") {
 		return fmt.Errorf("with a wrong password: %v\n%s", err, out)
+	}
+	if out, err := s.createChecked(ctx, mainMirror, "PLAIN", "--topics", ".*"); err == nil || !strings.Contains(out, "--allow-wider-access") {
+		return fmt.Errorf("into a cluster without an authorizer: %v\n%s", err, out)
 	}
 	// Kafka omits the topics that a user must not describe, so this is at least a warning.
 	if out, err := s.create(ctx, mainMirror, "no-rights", "--topics", ".*", "--dry-run"); strings.Contains(out, "append-time") || !strings.Contains(out, "no topic") {

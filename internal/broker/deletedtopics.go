@@ -33,7 +33,7 @@ func (b *Broker) gracePeriod(c *config.Broker) time.Duration {
 // makeKeeper creates the keeper of deleted topics. A broker without a grace period needs one too, because it may have had one.
 func (b *Broker) makeKeeper(context.Context, *config.Broker) error {
 	b.deleted = undelete.NewKeeper(undelete.Options{
-		NodeID: b.logs.NodeID(), Logs: b.logs, Settings: b.settings, Controller: b.controller,
+		NodeID: b.logs.NodeID(), Logs: b.logs, Settings: b.settings, Authorizer: b.channels.Authorizer, Controller: b.controller,
 		Peers:         b.links.NewQueryPeers("undelete", "connections for undeletes"),
 		RemoteDeleted: b.tier.DeletedEnd, RemoteExpired: b.tier.ExpiredUnder, StoreFormer: b.rollback.Store,
 		Replica: func(p topic.Partition) (*replica.Partition, error) { return b.replicas.Partition(p) },

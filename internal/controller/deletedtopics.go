@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
@@ -21,6 +23,8 @@ const (
 	deletedTopicsMax = 10_000
 	// deletedBytesMax limits what one request stores about its deleted topics, so that its records fit into a batch.
 	deletedBytesMax = 4 << 20
+	// deletedACLBytesMax is a separate limit for their ACLs, so that those never cost a topic its grace period.
+	deletedACLBytesMax = 1 << 20
 )
 
 // CheckDeletable returns an error if a topic's config or a drill protects it from deletion.
@@ -99,6 +103,7 @@ func beginGracePeriods(img *metadata.Image, deleted []*metadata.Topic, g *decisi
 	kept := 0
 	size := 0
 	partitions := 0
+	access := newAccessStore(img)
 	for _, t := range deleted {
 		grace, err := undeletestate.Grace(img, img.TopicConfigs(t.Name))
 		partitions += len(t.Partitions)
@@ -111,6 +116,8 @@ func beginGracePeriods(img *metadata.Image, deleted []*metadata.Topic, g *decisi
 		}
 		details := detailsOf(img, t)
 		repair.endMovesIn(details, img, t.ID)
+		var accessSize int
+		details.Access, accessSize = access.of(t.Name)
 		records, n := undeletestate.Store(undeletestate.Topic{
 			ID:         t.ID,
 			Name:       t.Name,
@@ -120,6 +127,7 @@ func beginGracePeriods(img *metadata.Image, deleted []*metadata.Topic, g *decisi
 			Deleted:    g.now.UnixMilli(),
 			Expires:    g.now.Add(grace).UnixMilli(),
 		}, details)
+		n -= accessSize
 		if size+n > deletedBytesMax {
 			// The records of the request must fit into one batch.
 			r.deleted(t)
@@ -137,6 +145,34 @@ func beginGracePeriods(img *metadata.Image, deleted []*metadata.Topic, g *decisi
 		}
 	}
 	return r.finish(used)
+}
+
+// An accessStore has the ACLs for the topics that one request deletes.
+type accessStore struct {
+	acls *acl.Index
+	size int // of what it has returned
+}
+
+func newAccessStore(img *metadata.Image) *accessStore {
+	var list []acl.Binding
+	for r := range img.ACLs() {
+		list = append(list, BindingOf(r))
+	}
+	return &accessStore{acls: acl.IndexOf(list)}
+}
+
+// of returns the value of undeletestate.Details.Access, and the bytes that count towards deletedACLBytesMax.
+func (s *accessStore) of(name string) (_ *undeletestate.Access, size int) {
+	if s.acls.Size() == 0 {
+		return nil, 0
+	}
+	a := undeletestate.AccessOf(s.acls.OfTopic(name))
+	text, _ := json.Marshal(a) // its types cannot fail
+	if s.size+len(text) > deletedACLBytesMax {
+		return &undeletestate.Access{Omitted: true}, 0
+	}
+	s.size += len(text)
+	return a, len(text)
 }
 
 func detailsOf(img *metadata.Image, t *metadata.Topic) *undeletestate.Details {

@@ -35,34 +35,56 @@ func (l *link) surveyAccessIfCoordinator() {
 	}
 }
 
-// commitAfterACLs commits a change of topics. A topic gets a copy only after ACLs that are newer than the topic have been
-// applied. If that fails, the new topics are rejected, and the others are still updated.
-func (l *link) commitAfterACLs(ctx context.Context, c mirrorstate.Change) (mirrorstate.Result, error) {
+// admission returns a function that says why a new topic gets no copy, or "". A topic gets one only after ACLs that are
+// newer than the topic have been copied and compared, as far as the mirror does that.
+func (l *link) admission(ctx context.Context, v *mirrorView) func(name string) string {
+	if v.ACLs {
+		if err := l.access.SyncACLs(ctx); err != nil {
+			return func(string) string {
+				return fmt.Sprintf("it waits for the source's ACLs, which cannot be copied: %v", err)
+			}
+		}
+	}
+	var readers *access.Readers
+	var err error
+	if v.guardsReaders() {
+		readers, err = l.compareReaders(ctx, 0)
+	}
+	return func(name string) string {
+		if err != nil {
+			return err.Error()
+		}
+		if w := readers.Widening(name); w != nil {
+			return w.Cause() + "; " + v.widerRemedy(w)
+		}
+		return ""
+	}
+}
+
+// commitAdmitted commits a change of topics. It rejects the new topics that are not admitted, and still updates the others.
+func (l *link) commitAdmitted(ctx context.Context, c mirrorstate.Change) (mirrorstate.Result, error) {
 	v := l.view.Load()
 	isNew := func(t mirrorstate.SourceTopic) bool {
 		local := v.byName[t.Name]
 		return local == nil || !local.state.ReadOnly() || !local.state.OwnID && local.ID != t.ID
 	}
-	var err error
-	if slices.ContainsFunc(c.Sync, isNew) {
-		err = l.access.SyncACLs(ctx)
-	}
-	if err == nil {
+	if !slices.ContainsFunc(c.Sync, isNew) {
 		return l.m.commit(ctx, c)
 	}
-	rejected := map[int]string{}
-	var indexes []int // of the existing topics
+	obstacle, rejected := l.admission(ctx, v), map[int]string{}
+	var admitted []mirrorstate.SourceTopic
+	var indexes []int // of the admitted topics
 	for i, t := range c.Sync {
-		if isNew(t) {
-			rejected[i] = fmt.Sprintf("it waits for the source's ACLs, which cannot be copied: %v", err)
+		if isNew(t) && obstacle(t.Name) != "" {
+			rejected[i] = obstacle(t.Name)
 		} else {
-			indexes = append(indexes, i)
+			admitted, indexes = append(admitted, t), append(indexes, i)
 		}
 	}
 	if len(indexes) == 0 {
 		return mirrorstate.Result{Rejected: rejected}, nil
 	}
-	c.Sync = slices.DeleteFunc(slices.Clone(c.Sync), isNew)
+	c.Sync = admitted
 	result, err := l.m.commit(ctx, c)
 	for n, i := range indexes {
 		if reason, ok := result.Rejected[n]; ok {
@@ -103,8 +125,8 @@ func (a *aclLeader) Fetch(ctx context.Context, q *replica.LeaderFetch) (*replica
 	return resp, nil
 }
 
-// aclWaitMax is how long the records of existing copies wait for ACLs. They are then copied under the earlier ACLs, because a
-// standby that stops would lose them.
+// aclWaitMax is how long the records of existing copies wait for ACLs. They are then copied under the earlier ACLs, as far
+// as those give them no more readers, because a standby that stops would lose them.
 const aclWaitMax = 20 * time.Second
 
 // awaitACLs copies the ACLs, or gives up. It then tries only once in each call until it succeeds. It fails only if ctx ends.

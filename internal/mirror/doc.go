@@ -4,7 +4,7 @@
 //	metadata/mirrorstate  what the metadata log stores, and the changes that the controller applies
 //	source                the client for the other cluster
 //	mirror/groups         copies the offsets and configs of groups
-//	mirror/access         copies ACLs and quotas
+//	mirror/access         copies ACLs and quotas, and compares the readers of both clusters
 //	replica               fetches the batches and appends them (internal/replica/mirror.go)
 //
 // Every broker has a Manager, with one link for each mirror. A link has these tasks, each on its own goroutine:
@@ -16,6 +16,7 @@
 //	repair    removes the records whose tombstones a compacted copy has missed
 //	drill     undoes a drill
 //	groups    copies the offsets of the groups that this broker coordinates
+//	readers   stops and resumes the copies that have more readers than their source
 //	discover  creates and deletes topics, and copies configs; only on the mirror's coordinator
 //	access    copies ACLs and quotas; likewise
 //	survey    reads the users and ACLs that are not copied; likewise

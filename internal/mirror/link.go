@@ -97,6 +97,7 @@ func (m *Manager) startLink(v *mirrorView) *link {
 		l.every(pollInterval, nil, l.syncGroups)
 		l.every(pollInterval, l.accessSyncs, l.syncAccessIfCoordinator)
 		l.every(pollInterval, nil, l.surveyAccessIfCoordinator)
+		l.every(pollInterval, nil, l.compareReadersIfNeeded)
 		l.whileNeeded(l.recoveries, l.recoverLed)
 		l.whileNeeded(l.repairs.wake, l.repairHosted)
 		l.whileNeeded(l.drills, l.undoDrill)
@@ -134,7 +135,7 @@ func (l *link) configureFetchers(d *mirroring.Definition) {
 	}
 	l.source.Follow = replica.FollowOptions{
 		Leader: func(broker int32, _ int) replica.Leader {
-			return l.m.o.Budget(limitedLeader{l.afterACLs(l.connect(broker)), limit})
+			return l.m.o.Budget(limitedLeader{l.guardReaders(broker, l.afterACLs(l.connect(broker))), limit})
 		},
 		MaxWait: 500 * time.Millisecond, MinBytes: 1, Backoff: time.Second,
 		MaxBytes: fetchBytes, PartitionMaxBytes: partitionFetchBytes, GrowsMax: true, GrowsPartitionMax: true,
@@ -250,7 +251,7 @@ func (l *link) assign() {
 	if !l.stale.Swap(false) {
 		return
 	}
-	v, r := l.view.Load(), l.remote.Load()
+	v, r, readers := l.view.Load(), l.remote.Load(), l.access.Readers()
 	for _, p := range v.led {
 		hosted := l.hosted(p)
 		if hosted == nil {
@@ -260,7 +261,7 @@ func (l *link) assign() {
 		if err == errNotPolled && watches(p) && r.err == nil {
 			l.polls.notify()
 		}
-		if err != nil || v.Paused || !p.followsSource() {
+		if err != nil || v.Paused || !p.followsSource() || readers.Widening(p.Name) != nil {
 			hosted.Mirror(nil)
 			continue
 		}
@@ -276,8 +277,8 @@ func (p partitionView) followsSource() bool {
 // commit is Manager.commit for this mirror.
 func (l *link) commit(ctx context.Context, c mirrorstate.Change) (mirrorstate.Result, error) {
 	c.Mirror, c.Created = l.name, l.view.Load().Created
-	if len(c.Sync) > 0 && l.view.Load().ACLs {
-		return l.commitAfterACLs(ctx, c)
+	if len(c.Sync) > 0 {
+		return l.commitAdmitted(ctx, c)
 	}
 	return l.m.commit(ctx, c)
 }

@@ -57,7 +57,7 @@ func (m *Manager) plan(ctx context.Context, c command, existing *link) (*mirrori
 	p.listLeftOver()
 	ctx, cancel = context.WithTimeout(ctx, planTimeout+statusTimeout)
 	defer cancel()
-	checks := []func(context.Context){p.checkBrokers, p.checkConfigsAndSizes, p.checkReads, p.checkCycle, p.countRecords, p.countGroups, p.checkAccess, p.checkHidden}
+	checks := []func(context.Context){p.checkBrokers, p.checkConfigsAndSizes, p.checkReads, p.checkCycle, p.countRecords, p.countGroups, p.checkAccess, p.checkReaders, p.checkHidden}
 	m.pool.Each(len(checks), func(i int) { checks[i](ctx) })
 	p.checkSpace()
 	p.plan.Problems, p.plan.Warnings = distinct(p.plan.Problems), distinct(p.plan.Warnings)

@@ -140,6 +140,7 @@ func (l *link) findings(s *mirroring.Mirror, pattern *regexp.Regexp) []finding {
 		c.topics(unreachable)
 		c.schemas()
 		c.access()
+		c.widerCopies()
 	}
 	if !unreachable && !c.v.Paused {
 		c.groups(s.Groups)

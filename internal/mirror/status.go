@@ -201,6 +201,7 @@ func lagOf(s *mirroring.Partition, copied replica.MirrorStatus, now time.Time) m
 // explain sets the reason why a partition that should be copied is not, and its state if that is a failure or a deletion.
 func (l *link) explain(v *mirrorView, r *remote, p partitionView, copied replica.MirrorStatus, now time.Time, s *mirroring.Partition) {
 	_, err := r.locate(v, p)
+	wider := l.access.Readers().Widening(p.Name)
 	switch {
 	case v.restores():
 		s.Reason = "gregor backup restore sends its records"
@@ -220,6 +221,8 @@ func (l *link) explain(v *mirrorView, r *remote, p partitionView, copied replica
 	case s.State == mirroring.Paused:
 	case err != nil:
 		s.Reason = err.Error()
+	case wider != nil:
+		s.Reason = wider.Cause()
 	case copied.Err != nil:
 		s.Reason = copied.Err.Error()
 	case l.source.Quota.Debt() > 0:

@@ -3,7 +3,7 @@
 //	tlsconf, certs  TLS from Kafka's ssl.* keys; the certificates of gregor certs
 //	sasl, scram     the SASL mechanisms; SCRAM credentials
 //	username        checks the user names that rules make of certificates and Kerberos principals
-//	acl             the authorizer
+//	acl             the authorizer; decides whether a copy of a topic has more readers than its original
 //	clientauth      applies the security settings of a client properties file
 //	visibility      finds out which parts of a cluster ACLs hide from a client
 package security

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/security/visibility"
 	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
@@ -21,14 +22,40 @@ var (
 
 // ACLs returns all ACLs of the source, which may include types that this release does not know.
 func (c *Cluster) ACLs(ctx context.Context) ([]acl.Binding, error) {
-	return c.describeACLs(ctx, kmsg.ACLResourceTypeAny)
+	return c.describeACLs(ctx, AnyBroker, kmsg.ACLResourceTypeAny)
 }
 
-func (c *Cluster) describeACLs(ctx context.Context, of kmsg.ACLResourceType) (list []acl.Binding, _ error) {
+// LacksAuthorizer reports whether a broker of the source, or AnyBroker, is known to have no authorizer.
+func (c *Cluster) LacksAuthorizer(ctx context.Context, broker int32) bool {
+	_, err := c.describeACLs(ctx, broker, kmsg.ACLResourceTypeCluster)
+	return errors.Is(err, ErrNoAuthorizer)
+}
+
+// AuthorizerSettings returns the settings of a broker that responds. The source must have an authorizer. With an error, or
+// if the source withholds the settings, it returns the defaults, which allow the least.
+func (c *Cluster) AuthorizerSettings(ctx context.Context) (_ acl.Settings, withheld bool, _ error) {
+	resp, responder, err := c.discover(ctx, []string{})
+	if err != nil {
+		return acl.SettingsOf(nil), false, err
+	}
+	id := resp.Brokers[0].NodeID // the responder may be a bootstrap address that no broker advertises
+	for broker, address := range brokersOf(resp) {
+		if address == responder {
+			id = broker
+		}
+	}
+	settings, err := visibility.AuthorizerSettings(ctx, requestor{c, id}, id)
+	if _, isResponse := errors.AsType[*kerr.Error](err); isResponse || isUnsupported(err) {
+		return settings, true, nil
+	}
+	return settings, false, err
+}
+
+func (c *Cluster) describeACLs(ctx context.Context, broker int32, of kmsg.ACLResourceType) (list []acl.Binding, _ error) {
 	req := kmsg.NewPtrDescribeACLsRequest()
 	req.ResourceType, req.ResourcePatternType = of, kmsg.ACLResourcePatternTypeAny
 	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
-	r, err := c.requestListing(ctx, req, 3)
+	r, err := c.requestListing(ctx, broker, req, 3)
 	if err != nil {
 		return nil, err
 	}
@@ -52,8 +79,8 @@ func (c *Cluster) describeACLs(ctx context.Context, of kmsg.ACLResourceType) (li
 }
 
 // requestListing sends a request that older sources and managed services may lack.
-func (c *Cluster) requestListing(ctx context.Context, req kmsg.Request, maxVersion int16) (kmsg.Response, error) {
-	resp, err := c.Request(ctx, AnyBroker, req, maxVersion)
+func (c *Cluster) requestListing(ctx context.Context, broker int32, req kmsg.Request, maxVersion int16) (kmsg.Response, error) {
+	resp, err := c.Request(ctx, broker, req, maxVersion)
 	if isUnsupported(err) {
 		return nil, ErrCannotList
 	}
@@ -79,10 +106,10 @@ func (c *Cluster) ScramUsers(ctx context.Context) (mechanisms map[string][]int8,
 	ctx, cancel := context.WithTimeout(ctx, usersTimeout)
 	defer cancel()
 	// Kafka does not respond to an unauthorized request for all users. DescribeAcls needs the same right, and does respond.
-	if _, err := c.describeACLs(ctx, kmsg.ACLResourceTypeCluster); errors.Is(err, ErrDenied) {
+	if _, err := c.describeACLs(ctx, AnyBroker, kmsg.ACLResourceTypeCluster); errors.Is(err, ErrDenied) {
 		return nil, err
 	}
-	r, err := c.requestListing(ctx, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest(), 0)
+	r, err := c.requestListing(ctx, AnyBroker, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest(), 0)
 	if err != nil {
 		return nil, err
 	}

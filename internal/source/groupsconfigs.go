@@ -11,7 +11,7 @@ import (
 func (c *Cluster) ConfiguredGroups(ctx context.Context) (ids []string, _ error) {
 	req := kmsg.NewPtrListConfigResourcesRequest()
 	req.ResourceTypes = []int8{int8(kmsg.ConfigResourceTypeGroupConfig)}
-	r, err := c.requestListing(ctx, req, 1)
+	r, err := c.requestListing(ctx, AnyBroker, req, 1)
 	if err != nil {
 		return nil, err
 	}

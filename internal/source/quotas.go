@@ -10,7 +10,7 @@ import (
 
 // Quotas returns all client quotas of the source. Kafka can list them since 2.6.
 func (c *Cluster) Quotas(ctx context.Context) (list []metadata.ClientQuota, _ error) {
-	r, err := c.requestListing(ctx, kmsg.NewPtrDescribeClientQuotasRequest(), 1)
+	r, err := c.requestListing(ctx, AnyBroker, kmsg.NewPtrDescribeClientQuotasRequest(), 1)
 	if err != nil {
 		return nil, err
 	}

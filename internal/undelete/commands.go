@@ -27,7 +27,7 @@ const (
 
 var errNotListed = errors.New("it is not among the deleted topics: it has been undeleted or purged, or its grace period has ended")
 
-// Serve executes a request. The caller has authorized it; by is only for the log.
+// Serve executes a request. The caller has authorized it, except for undeletion.Request.AllowWiderAccess.
 func (k *Keeper) Serve(ctx context.Context, by security.Caller, r undeletion.Request) (response undeletion.Response) {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
@@ -139,6 +139,9 @@ func (k *Keeper) commit(ctx context.Context, c undeletestate.Change) (undeletest
 
 func (k *Keeper) undelete(ctx context.Context, by security.Caller, r *undeletion.Request) (*undeletion.Undeleted, error) {
 	img, t, err := k.find(ctx, r)
+	if err == nil {
+		err = k.checkReaders(img, t, by, r)
+	}
 	if err != nil {
 		return nil, err
 	}

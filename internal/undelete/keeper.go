@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
@@ -25,6 +26,7 @@ type Options struct {
 	NodeID     int32
 	Logs       *logdir.Manager
 	Settings   Settings
+	Authorizer *acl.Authorizer // nil if the broker has none
 	Replica    func(topic.Partition) (*replica.Partition, error)
 	Controller interface {
 		ChangeDeleted(context.Context, undeletestate.Change) (undeletestate.Result, error)

@@ -62,6 +62,8 @@
 //   - `groups[]`: `id`, `share`, and `offsets` with `topic`, `partition`, `offset` and `metadata` in base64.
 //   - `acls[]`: `resourceType`, `resourceName`, `patternType`, `principal`, `host`, `operation` and `permission`, with
 //     the protocol's numbers.
+//   - `authorizer`: whether ACLs are `enforced`, and `allowEveryone` and `superUsers` as far as the cluster shows them;
+//     missing if the cluster may have ACLs that the backup lacks, and in earlier releases.
 //   - `quotas[]`: `entity`, with a name or null for each type, and `limits`.
 //   - `gaps[]`: `what` could not be read, the `reason`, the `topic` if it concerns one, and `heldBy` if that earlier
 //     backup has what the cluster has lost.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
@@ -42,6 +43,9 @@ type Manifest struct {
 	Groups []Group  `json:"groups"`
 	ACLs   []ACL    `json:"acls"`
 	Quotas []Quota  `json:"quotas"`
+
+	// Authorizer is nil if the cluster may have ACLs that the backup lacks, and in the manifests of earlier releases. See Policy.
+	Authorizer *acl.Settings `json:"authorizer,omitempty"`
 
 	Gaps  []Gap    `json:"gaps,omitempty"`  // what could not be read
 	Notes []string `json:"notes,omitempty"` // further facts that a restore should show

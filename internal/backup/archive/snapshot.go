@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -33,6 +34,8 @@ type Snapshot struct {
 	Moved    []MovedOffset
 	Warnings []string // include the gaps and notes of the manifest
 	Partial  bool     // the backup has a gap that is not limited to an unselected topic
+
+	access map[*Topic]func() acl.Access // see Access
 }
 
 // A MovedOffset is a group's offset that was outside the restored log, or that a restore to a time has replaced.
@@ -81,6 +84,7 @@ func (r *Repository) Choose(ctx context.Context, want Selection) (*Snapshot, err
 	if err != nil {
 		return nil, err
 	}
+	s.recordAccess(earlier)
 	if earlier != nil {
 		if err := r.unifyNames(ctx, s, interval{earlier, want.Time.UnixMilli()}, want); err != nil {
 			return nil, err

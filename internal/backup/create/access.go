@@ -26,11 +26,15 @@ func (r *run) addNote(note string) {
 	}
 }
 
-// readACLs also records the names of the SCRAM users, whose credentials no client can read.
-func (r *run) readACLs(ctx context.Context) (list []archive.ACL) {
+// readACLs returns the values of archive.Manifest.ACLs and Authorizer. It also records the names of the SCRAM users, whose
+// credentials no client can read.
+func (r *run) readACLs(ctx context.Context) (list []archive.ACL, settings *acl.Settings) {
 	if r.SkipACLs {
 		r.addNote(archive.NoACLs + ", because it was taken with --skip acls")
-		return nil
+		if r.Cluster.LacksAuthorizer(ctx, source.AnyBroker) {
+			settings = new(acl.Settings)
+		}
+		return nil, settings
 	}
 	var bindings []acl.Binding
 	err := r.retry(ctx, func() (err error) {
@@ -38,8 +42,12 @@ func (r *run) readACLs(ctx context.Context) (list []archive.ACL) {
 		return err
 	})
 	if err != nil && !errors.Is(err, source.ErrNoAuthorizer) {
-		r.addGap("the ACLs", err)
-		return nil
+		r.addGap(archive.UnreadACLs, err)
+		return nil, nil
+	}
+	settings = new(acl.Settings)
+	if err == nil {
+		*settings, _, _ = r.Cluster.AuthorizerSettings(ctx) // with the defaults, a restore assumes fewer readers
 	}
 	slices.SortFunc(bindings, acl.Binding.Compare)
 	for _, b := range bindings {
@@ -52,7 +60,7 @@ func (r *run) readACLs(ctx context.Context) (list []archive.ACL) {
 	if len(users) > 0 {
 		r.addNote(archive.NoPasswords + "; after restoring a cluster, create the SCRAM users again: " + abbreviate(slices.Sorted(maps.Keys(users))))
 	}
-	return list
+	return list, settings
 }
 
 func (r *run) readQuotas(ctx context.Context) (list []archive.Quota) {

@@ -142,8 +142,10 @@ func (r *run) read(ctx context.Context) (*archive.Manifest, error) {
 	if err := r.dropDeleted(ctx); err != nil {
 		return nil, err
 	}
-	acls, quotas := r.readACLs(ctx), r.readQuotas(ctx)
+	acls, authorizer := r.readACLs(ctx)
+	quotas := r.readQuotas(ctx)
 	m := r.manifest(c.ends)
+	m.Authorizer = authorizer
 	m.Time, m.HistoryID, m.Groups, m.ACLs, m.Quotas = c.time.UTC(), r.historyID, c.groups.list(m), acls, quotas
 	m.GroupLogs = c.groups.positions(r.latest())
 	m.Controllers = r.readControllers(ctx, m.Brokers)

@@ -102,16 +102,25 @@ func describeChoices(list []undeletion.Topic) string {
 	return text.String()
 }
 
-// UndeleteTopic brings back a deleted topic under a name, or under its own if that is "". With validateOnly, it changes nothing.
-func (c *Client) UndeleteTopic(ctx context.Context, t undeletion.Topic, name string, validateOnly bool) (*undeletion.Undeleted, error) {
-	response, err := c.callDeleted(ctx, undeletion.Request{Action: undeletion.Undelete, Topic: t.Name, ID: t.ID, As: name, ValidateOnly: validateOnly})
+// UndeleteOptions are the options of UndeleteTopic.
+type UndeleteOptions struct {
+	As               string // the name that the topic gets; "" for its own
+	AllowWiderAccess bool   // it may get more readers than it had
+	ValidateOnly     bool   // nothing is changed
+}
+
+// UndeleteTopic brings back a deleted topic.
+func (c *Client) UndeleteTopic(ctx context.Context, t undeletion.Topic, o UndeleteOptions) (*undeletion.Undeleted, error) {
+	response, err := c.callDeleted(ctx, undeletion.Request{
+		Action: undeletion.Undelete, Topic: t.Name, ID: t.ID, As: o.As, AllowWiderAccess: o.AllowWiderAccess, ValidateOnly: o.ValidateOnly,
+	})
 	if err == nil && response.Undeleted == nil {
 		err = errNoDeletedResult
 	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot undelete topic %s: %w", t.Name, err)
 	}
-	if !validateOnly {
+	if !o.ValidateOnly {
 		c.awaitMetadata(ctx, []string{response.Undeleted.Name}, func(s *clusterState) bool { return len(s.partitions) > 0 })
 	}
 	return response.Undeleted, nil

@@ -22,6 +22,7 @@ type TopicRestore struct {
 
 	Suffix            string // is appended to the name of each topic
 	ReplicationFactor int16  // 0 for that in the backup, or the cluster's default if that is higher
+	AllowWiderAccess  bool   // the topics may get more readers than their originals
 }
 
 // RestoredTopics is the result of RestoreTopics.
@@ -151,7 +152,11 @@ func (r *topicRestorer) warnAboutProducers() {
 }
 
 func (r *topicRestorer) begin(ctx context.Context, execute bool) error {
-	r.create.Execute = execute
+	wider, err := r.widerAccess(ctx)
+	if err != nil {
+		return err
+	}
+	r.create.Execute = execute && len(wider) == 0
 	resp, err := r.c.callMirrors(ctx, r.create)
 	plan, err := required(resp.Plan, err)
 	if err != nil {
@@ -160,7 +165,10 @@ func (r *topicRestorer) begin(ctx context.Context, execute bool) error {
 	for i, t := range plan.Topics[:min(len(plan.Topics), len(r.result.Topics))] {
 		r.result.Topics[i].Resumed = t.Existing
 	}
-	return r.reportProblems(plan.Problems)
+	if len(plan.Problems) > 0 { // widerAccess relies on the broker's check of the permissions
+		return r.reportProblems(plan.Problems)
+	}
+	return r.reportProblems(wider)
 }
 
 // reportProblems adds what prevents the restore to the result, and returns it as an error.

@@ -51,6 +51,25 @@ func summaryIn(resp *kmsg.ApiVersionsResponse) *lineage.Summary {
 	return &summary
 }
 
+func summaryRequest() *kmsg.ApiVersionsRequest {
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.ClientSoftwareName, req.ClientSoftwareVersion = "gregor", "identity"
+	req.UnknownTags.Set(extension.HistorySummaryTag, nil)
+	return req
+}
+
+// HistoryID returns what tells a gregor cluster from all others, including its restores. It is empty for other brokers.
+func HistoryID(ctx context.Context, node kmsg.Requestor) (string, error) {
+	resp, err := summaryRequest().RequestWith(ctx, node)
+	if err != nil {
+		return "", err
+	}
+	if summary := summaryIn(resp); summary != nil {
+		return summary.History.ID, nil
+	}
+	return "", nil
+}
+
 func isBroker(resp *kmsg.ApiVersionsResponse) bool {
 	return slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == kmsg.Metadata.Int16() })
 }
@@ -65,9 +84,7 @@ func queryIdentity(address string, opts []kgo.Opt) (id identity, _ error) {
 	}
 	defer client.Close()
 	node := client.SeedBrokers()[0]
-	req := kmsg.NewPtrApiVersionsRequest()
-	req.ClientSoftwareName, req.ClientSoftwareVersion = "gregor", "identity"
-	req.UnknownTags.Set(extension.HistorySummaryTag, nil)
+	req := summaryRequest()
 	versions, err := req.RequestWith(ctx, node)
 	if err != nil {
 		return id, err

@@ -68,7 +68,7 @@ func planUndeleteTopic(r *request, in changeInput, _ any) (*changePlan, error) {
 		return nil, err
 	}
 	name := cmp.Or(in.text("as"), t.Name)
-	u, err := r.client.UndeleteTopic(r.ctx, t, name, true)
+	u, err := r.client.UndeleteTopic(r.ctx, t, admin.UndeleteOptions{As: name, ValidateOnly: true})
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +82,7 @@ func planUndeleteTopic(r *request, in changeInput, _ any) (*changePlan, error) {
 		Facts:   []changeFact{{Name: "Deleted topic", Value: t.Name}, {Name: "Deleted", Value: formatTime(t.Deleted)}},
 		Command: r.changeCommand("gregor topics undelete", []string{t.Name}, flags...), identity: t.ID,
 		apply: func(ctx context.Context) (changeResult, error) {
-			_, err := r.client.UndeleteTopic(ctx, t, name, false)
+			_, err := r.client.UndeleteTopic(ctx, t, admin.UndeleteOptions{As: name})
 			r.session.client.ForgetTopic(name)
 			return changeResult{"Undeleted topic " + name + ".", topicURL(name), "Open the topic"}, err
 		},

@@ -32,6 +32,9 @@ type Definition struct {
 	ACLs   bool `json:"acls,omitempty"`
 	Quotas bool `json:"quotas,omitempty"`
 
+	// AllowWiderAccess lets the mirror copy topics that have more readers on this cluster than at the source.
+	AllowWiderAccess bool `json:"allowWiderAccess,omitempty"`
+
 	// Without lists what this cluster lacks on purpose, so that the mirror is ready anyway: WithoutUsers, WithoutACLs,
 	// WithoutSchemas, or WithoutUser and a name.
 	Without []string `json:"without,omitempty"`

@@ -39,6 +39,9 @@ type Request struct {
 	As           string `json:"as,omitempty"`           // for Undelete: the name that the topic gets
 	ValidateOnly bool   `json:"validateOnly,omitempty"` // for Undelete and UndeleteRecords
 	Deletion     int64  `json:"deletion,omitempty"`     // between brokers: the metadata offset to apply first
+
+	// AllowWiderAccess lets Undelete give the records more readers than they had.
+	AllowWiderAccess bool `json:"allowWiderAccess,omitempty"`
 }
 
 // A Response has an Error, or the fields of its Action.

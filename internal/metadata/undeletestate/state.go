@@ -46,6 +46,7 @@ type Details struct {
 	Configs    map[string]string `json:"configs,omitempty"`
 	Defaulted  []string          `json:"defaulted,omitempty"` // the keys with metadata.OriginDefault
 	Partitions []Partition       `json:"partitions"`
+	Access     *Access           `json:"access,omitempty"`
 }
 
 // A Partition is the last state of a deleted partition. Its JSON names are short, because a topic can have many thousands.

@@ -18,7 +18,16 @@ import (
 
 func (r *round) copyACLs(ctx context.Context) error {
 	img := r.Image() // before the listing, so that this round cannot undo what another broker has copied from a newer one
-	wanted, err := r.wantedACLs(ctx)
+	listed, err := r.listForCopy(ctx)
+	if err != nil {
+		return err
+	}
+	return r.applyACLs(ctx, img, listed)
+}
+
+// applyACLs copies a listing that is newer than img.
+func (r *round) applyACLs(ctx context.Context, img *metadata.Image, listed []acl.Binding) error {
+	wanted, err := r.copyable(listed)
 	if err != nil {
 		return err
 	}
@@ -34,12 +43,9 @@ func (r *round) copyACLs(ctx context.Context) error {
 	return nil
 }
 
-// wantedACLs returns the source's ACLs that may be copied, and adds notices about the others.
-func (r *round) wantedACLs(ctx context.Context) (wanted []acl.Binding, _ error) {
+// listACLs returns the source's ACLs, sorted and without repeats.
+func (r *round) listACLs(ctx context.Context) ([]acl.Binding, error) {
 	listed, err := r.Source.ACLs(ctx)
-	if r.Authorizer == nil && !errors.Is(err, source.ErrNoAuthorizer) {
-		return nil, errNoLocalAuthorizer
-	}
 	if err == nil {
 		err = r.checkListing(ctx, len(listed))
 	}
@@ -47,9 +53,23 @@ func (r *round) wantedACLs(ctx context.Context) (wanted []acl.Binding, _ error) 
 		return nil, err
 	}
 	slices.SortFunc(listed, acl.Binding.Compare)
+	return slices.Compact(listed), nil
+}
+
+// listForCopy is like listACLs, but fails if this cluster would not enforce them.
+func (r *round) listForCopy(ctx context.Context) ([]acl.Binding, error) {
+	listed, err := r.listACLs(ctx)
+	if r.Authorizer == nil && !errors.Is(err, source.ErrNoAuthorizer) {
+		return nil, errNoLocalAuthorizer
+	}
+	return listed, err
+}
+
+// copyable returns the listed ACLs that may be copied, and adds notices about the others.
+func (r *round) copyable(listed []acl.Binding) (wanted []acl.Binding, _ error) {
 	brokers := limitedBrokers(r.Image(), r.Authorizer)
 	var administrative, lockouts []acl.Binding
-	for _, b := range slices.Compact(listed) {
+	for _, b := range listed {
 		switch locks := locksOut(b, brokers); {
 		case !mirrorstate.CopyableACL(b):
 			administrative = append(administrative, b)
@@ -94,6 +114,14 @@ func locksOut(b acl.Binding, brokers []security.Principal) bool {
 	}
 	concerns := func(p security.Principal) bool { return p == b.Principal || b.Principal == acl.WildcardPrincipal }
 	return (covers(topic.RemoteLogMetadata) || covers(topic.Schemas)) && slices.ContainsFunc(brokers, concerns)
+}
+
+func localACLs(img *metadata.Image) map[acl.Binding]bool {
+	local := map[acl.Binding]bool{}
+	for record := range img.ACLs() {
+		local[controller.BindingOf(record)] = true
+	}
+	return local
 }
 
 // aclChanges returns the changes after which the cluster has the wanted ACLs, and no others that the mirror has added.

@@ -15,7 +15,10 @@ import (
 func Check(ctx context.Context, o Options, d *mirroring.Definition) Status {
 	r := round{Options: o}
 	if d.ACLs {
-		wanted, err := r.wantedACLs(ctx)
+		wanted, err := r.listForCopy(ctx)
+		if err == nil {
+			wanted, err = r.copyable(wanted)
+		}
 		r.report("ACLs", err)
 		if err == nil && d.Failback {
 			r.checkRemoved(wanted)

@@ -1,4 +1,5 @@
 // Package access copies the ACLs and the client quotas of a mirror's source, if the mirror's definition asks for them.
+// It also compares the readers of the two clusters; see Readers.
 //
 // # Rules
 //

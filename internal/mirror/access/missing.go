@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
@@ -129,10 +128,7 @@ func (c *comparison) compareUsers(s *Status) {
 }
 
 func (c *comparison) compareACLs(s *Status) {
-	local := map[acl.Binding]bool{}
-	for record := range c.img.ACLs() {
-		local[controller.BindingOf(record)] = true
-	}
+	local := localACLs(c.img)
 	var needed, others []acl.Binding
 	for _, b := range c.acls {
 		switch {

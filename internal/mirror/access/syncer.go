@@ -44,9 +44,12 @@ type Syncer struct {
 
 	uncopied atomic.Pointer[uncopied]
 
-	// rounds counts the copies of ACLs that have begun. applied is the last one that has succeeded, and turn guards it.
+	// rounds counts the listings of ACLs that have begun. applied is the last one that has been copied, and turn guards it.
 	rounds  atomic.Int64
 	applied int64
+
+	readers atomic.Pointer[Readers]
+	source  sourceState
 }
 
 // New returns a Syncer. It does nothing until Sync is called.
@@ -102,7 +105,7 @@ func (s *Syncer) SyncACLs(ctx context.Context) error {
 	r, begun := round{Options: s.o, mirror: mirrorstate.MirrorOf(s.o.Image(), s.o.Name)}, s.rounds.Load()
 	switch m := r.mirror; {
 	case m == nil:
-		return errors.New("this broker's metadata lacks the mirror")
+		return errNoMirror
 	case !m.ACLs || m.Paused || m.Closed:
 		return nil
 	}
@@ -155,6 +158,8 @@ func (r *round) checkListing(ctx context.Context, entries int) error {
 	}
 	return err
 }
+
+var errNoMirror = errors.New("this broker's metadata lacks the mirror")
 
 var errRescue = errors.New("the source is a read-only broker that has none, perhaps because it lacks the metadata log")
 

@@ -13,11 +13,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum"
-	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/support/human"
-	"github.com/gregor-kafka/gregor/internal/support/security"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/tier/backup"
@@ -126,16 +124,16 @@ func newArchivePlan(ctx context.Context, o *Options) (*plan, error) {
 		return nil, err
 	}
 	p.inheritDefaults(s.Topics)
-	return p, p.planMetadata()
+	if err := p.planMetadata(); err != nil {
+		return nil, err
+	}
+	return p, p.checkReaders(s)
 }
 
 // accessRecords returns the ACLs and quotas of a snapshot.
 func (p *plan) accessRecords(s *archive.Snapshot) (records []metadata.Record) {
 	for _, a := range s.ACLs {
-		b := acl.Binding{
-			Pattern:   acl.Pattern{Type: acl.ResourceType(a.ResourceType), Kind: acl.PatternType(a.PatternType), Name: a.ResourceName},
-			Principal: security.Principal(a.Principal), Host: a.Host, Operation: acl.Operation(a.Operation), Permission: acl.Permission(a.Permission),
-		}
+		b := a.Binding()
 		if err := b.Check(); err != nil {
 			p.warnf("the ACL %v was skipped: %v", b, err)
 			continue

@@ -22,6 +22,7 @@
 //   - Leader epochs and producer IDs continue far above the highest ones in the bucket, because the lost cluster may
 //     have used more after its last backup.
 //   - A group's offset is moved into the restored log, so the group reads every record that is produced later.
+//   - No topic gets more readers than it had, unless the options allow that; see readers.go.
 //   - Only settings that the lost cluster is known to have had delete records; see planRetention.
 //   - Segments of two histories are not mixed, and those that are left out are not deleted; see package divergence.
 //   - A failure of the store fails the restore. Only a segment that is corrupt twice, or that has expired, is skipped.

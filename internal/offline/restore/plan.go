@@ -85,6 +85,9 @@ func newPlan(ctx context.Context, o *Options, s *survey) (_ *plan, err error) {
 	if err := p.planRetention(ctx); err != nil {
 		return nil, err
 	}
+	if err := p.checkTierReaders(); err != nil {
+		return nil, err
+	}
 	return p, p.planMetadata()
 }
 

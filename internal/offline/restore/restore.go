@@ -48,6 +48,8 @@ type Options struct {
 	Exclude   []string // names or IDs of topics to leave out
 	DryRun    bool
 
+	AllowWiderAccess bool // restore although topics may get more readers than they had
+
 	Force          bool      // take over the source even if its owner is running
 	KeepAll        bool      // give the topics that have segments unlimited retention
 	WithoutBackup  bool      // restore only the segments

@@ -26,6 +26,7 @@ type survey struct {
 	others []*backup.Backup // of other clusters, and of the clusters that backup replaces
 	topics map[uuid.UUID]*foundTopic
 
+	hasUnusedBackup  bool // backup is nil, because the bucket's one is unreadable or Options.WithoutBackup is set
 	hasUnusedSchemas bool // backup is nil, but a cluster has stored the state of its schema registry
 
 	// replaces lists the generations that the new cluster supersedes in its tier.
@@ -184,6 +185,7 @@ func (s *survey) chooseBackup(ctx context.Context, o *Options) error {
 		}
 	}
 	s.keyID, err = keyOf(ctx, o.Source.Storage, chosen)
+	s.hasUnusedBackup = true
 	if err != nil || o.WithoutBackup {
 		return err
 	}
@@ -197,7 +199,7 @@ func (s *survey) chooseBackup(ctx context.Context, o *Options) error {
 		s.warnings = append(s.warnings, err.Error())
 	}
 	if chosen.Image != nil {
-		s.backup = chosen
+		s.backup, s.hasUnusedBackup = chosen, false
 	}
 	return nil
 }

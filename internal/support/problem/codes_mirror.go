@@ -82,7 +82,7 @@ var (
 	// ACLs or quotas cannot be copied. The first failure is a notice.
 	//
 	// By itself: The mirror retries. While the source's ACLs cannot be read, new topics wait. Existing copies continue
-	// after 20 seconds under the earlier ACLs.
+	// after 20 seconds under the earlier ACLs, unless those may give them more readers.
 	//
 	// What to do: Check the source and [the mirror's permissions](mirroring.md#authentication-and-secrets).
 	MirrorAccessFailing = define("mirror-access-failing", Mirror, Warning)
@@ -108,9 +108,9 @@ var (
 	// What to do: [End the drill](mirroring.md#run-a-drill).
 	MirrorDrill = define("mirror-drill", Mirror, Warning)
 
-	// Applications of the source could not authenticate here or would be denied, or this cluster would not enforce its ACLs.
+	// Applications of the source could not authenticate here or would be denied, or copies have more readers than at the source.
 	//
-	// By itself: It does not end.
+	// By itself: It does not end. A copy with [more readers](mirroring.md#readers-of-the-copies) gets no new records.
 	//
 	// What to do: Create the source's SCRAM users here, because passwords cannot be copied. If the source has an
 	// authorizer, enable one here, and give the mirror `--acls`. [State with `--without`](mirroring.md#monitoring) what is missing on purpose.

@@ -110,7 +110,9 @@ func (f *fixture) restoreLostRecords(c *Client, r *archive.Repository) {
 	f.Must(err)
 	snapshot, err := r.Choose(f.Context(), archive.Selection{Backup: list[0].ID, Topics: func(name, _ string) bool { return name == CorruptTopic }})
 	f.Must(err)
-	_, err = c.operator().RestoreTopics(f.Context(), admin.TopicRestore{Repository: r, Snapshot: snapshot, Suffix: ".restored"}, true)
+	// The fixture's ACLs let alice read the new name, but not the old one.
+	o := admin.TopicRestore{Repository: r, Snapshot: snapshot, Suffix: ".restored", AllowWiderAccess: true}
+	_, err = c.operator().RestoreTopics(f.Context(), o, true)
 	f.Must(err)
 	for partition, want := range []int{16, 20, 12} {
 		records, _ := c.read(CorruptTopic+".restored", int32(partition), committed)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
@@ -209,7 +210,7 @@ func (c *Client) resumeMirrors() {
 func (c *Client) undelete() {
 	t, err := c.operator().FindDeletedTopic(c.ctx, deletedTopic, uuid.UUID{})
 	c.must(err)
-	_, err = c.operator().UndeleteTopic(c.ctx, t, deletedTopic, false)
+	_, err = c.operator().UndeleteTopic(c.ctx, t, admin.UndeleteOptions{As: deletedTopic})
 	c.must(err)
 	records, _ := c.read(deletedTopic, 0, committed)
 	if len(records) != 3 {

@@ -40,7 +40,7 @@ func (s *simulation) undelete() bool {
 	s.logger.Info("FAULT undelete", "topic", t.Name)
 	undeleted := s.insist("undeleting topic "+t.Name, serviceTimeout, func(ctx context.Context) error {
 		return s.withAdmin(ctx, s.addresses(), func(ctx context.Context, c *admin.Client) error {
-			_, err := c.UndeleteTopic(ctx, undeletion.Topic{Name: t.Name, ID: t.ID}, "", false)
+			_, err := c.UndeleteTopic(ctx, undeletion.Topic{Name: t.Name, ID: t.ID}, admin.UndeleteOptions{})
 			if img, _ := s.metadata.image(); img.TopicByID(t.ID) != nil { // the response may have been lost
 				return nil
 			}

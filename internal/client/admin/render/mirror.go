@@ -217,6 +217,9 @@ func definitionRows(d mirroring.Definition) [][]string {
 		copies += ", quotas"
 	}
 	rows := [][]string{{"copies:", human.Printable(copies)}, {"retention:", MirrorRetention(d)}}
+	if d.AllowWiderAccess {
+		rows = append(rows, []string{"readers:", "may be more than at the source"})
+	}
 	if len(d.Without) > 0 {
 		rows = append(rows, []string{"ready without:", commaList(d.Without)})
 	}

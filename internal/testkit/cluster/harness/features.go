@@ -84,7 +84,7 @@ func (s *Site) TryUndelete(name string, id uuid.UUID, as string) error {
 	return s.Command(func(c *admin.Client) error {
 		t, err := c.FindDeletedTopic(s.Context(), name, id)
 		if err == nil {
-			_, err = c.UndeleteTopic(s.Context(), t, as, false)
+			_, err = c.UndeleteTopic(s.Context(), t, admin.UndeleteOptions{As: as})
 		}
 		return err
 	})

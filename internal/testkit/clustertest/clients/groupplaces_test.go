@@ -118,7 +118,7 @@ func TestUndeletedTopicKeepsItsAddedPartitions(t *testing.T) {
 		f.settle()
 		deleted, err := f.admin.FindDeletedTopic(f.Context(), "t", uuid.Zero)
 		f.must(err)
-		f.must(errorOf(f.admin.UndeleteTopic(f.Context(), deleted, "", false)))
+		f.must(errorOf(f.admin.UndeleteTopic(f.Context(), deleted, admin.UndeleteOptions{})))
 		f.settle()
 		f.equal(f.countRead(kgo.ConsumerGroup("early")), 5) // not those of partition 1, which the topic always had
 		f.equal(f.countRead(kgo.ConsumerGroup("late")), 0)

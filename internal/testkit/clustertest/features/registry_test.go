@@ -357,7 +357,7 @@ func TestRestoreWithoutSchemasSkipsIDs(t *testing.T) {
 	t.Parallel()
 	for name, adjust := range map[string]func(*restore.Options){
 		"excluded":       func(o *restore.Options) { o.Exclude = []string{topic.Schemas} },
-		"without backup": func(o *restore.Options) { o.WithoutBackup = true },
+		"without backup": func(o *restore.Options) { o.WithoutBackup, o.AllowWiderAccess = true, true },
 	} {
 		t.Run(name, func(t *testing.T) {
 			withBackedUpSchema(t, func(c *harness.RegistryCluster, settings string) {

@@ -55,7 +55,7 @@ func BenchmarkUndelete100Partitions(b *testing.B) {
 				b.StartTimer()
 				t, err := operator.FindDeletedTopic(ctx, "t", uuid.Zero)
 				must(err)
-				_, err = operator.UndeleteTopic(ctx, t, "", false)
+				_, err = operator.UndeleteTopic(ctx, t, admin.UndeleteOptions{})
 				must(err)
 				described, err := operator.DescribeTopics(ctx, "t")
 				must(err)

@@ -236,6 +236,8 @@ func TestStandbyIsReadyOnlyIfApplicationsWork(t *testing.T) {
 		wantRisks("acls schemas", users)
 		addUser(target, "shop", kadm.ScramSha256)
 		target.ChangeACLs(true, "Allow shop All Topic *")
+		wantRisks("schemas", "are not being copied", "copies that get no new records")
+		d.AllowWiderAccess = true // shop may only write at the source
 		wantRisks("schemas")
 	})
 }

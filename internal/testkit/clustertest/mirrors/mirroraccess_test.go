@@ -121,7 +121,7 @@ func TestMirrorKeepsACLsAfterFailedListing(t *testing.T) {
 		target.WantOne(plan.Warnings, "cannot tell whether this cluster has the source's SCRAM users")
 		target.Want("the dry run waits for no timeout", time.Since(began) < time.Second, true)
 
-		source.RestartWith("")
+		source.RestartWith("gregor.accept.open.access=true")
 		source.Write("t", "a")
 		wantACLs(target, reader)
 		target.WantOne(target.Status().Notices, "the source has no authorizer")

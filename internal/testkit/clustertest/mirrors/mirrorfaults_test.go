@@ -148,7 +148,7 @@ func TestMirrorWithoutPermission(t *testing.T) {
 		source.Create("t", 1)
 		source.Create("u", 1)
 		source.Write("t", "a")
-		target.MirrorFrom(source, nil)
+		target.MirrorFrom(source, allowWiderAccess)
 		target.AwaitCaughtUp()
 		others := kadm.NewACLs().Topics("t").Allow("User:other").AllowHosts("*").Operations(kadm.OpAll).ResourcePatternType(kadm.ACLPatternLiteral)
 		source.Admin(func(a *kadm.Client) {

@@ -451,7 +451,7 @@ func TestUnreadableConfigsOfShareGroupAreAProblem(t *testing.T) {
 		source.StoreOffset("plain", "t", 0, 0)
 		source.ChangeACLs(true, "Allow ANONYMOUS All Topic t", "Allow ANONYMOUS Describe Group *", "Allow ANONYMOUS ClusterAction Cluster kafka-cluster")
 		source.RestartWith(small + " " + harness.WithACLs)
-		target.MirrorFrom(source, nil)
+		target.MirrorFrom(source, allowWiderAccess)
 		time.Sleep(time.Minute)
 		target.WantProblem("DescribeConfigs on the group")
 		wantObstacle(target, "share.isolation.level")
@@ -468,7 +468,7 @@ func TestMirrorDeletesGroupsAfterDelay(t *testing.T) {
 		source.StoreOffset("g", "t", 0, 0)
 		source.StoreOffset("hidden", "t", 0, 0)
 		source.ChangeACLs(true, "Allow ANONYMOUS All Topic t", "Allow ANONYMOUS All Group *", "Deny ANONYMOUS All Group hidden")
-		target.MirrorFrom(source, func(d *mirroring.Definition) { d.DelayMs = new(int64(90_000)) })
+		target.MirrorFrom(source, func(d *mirroring.Definition) { d.DelayMs, d.AllowWiderAccess = new(int64(90_000)), true })
 		wantStored(target, "g", "t-0:0")
 		source.Admin(func(a *kadm.Client) {
 			deleted, err := a.DeleteGroups(source.Context(), "g", "workers")

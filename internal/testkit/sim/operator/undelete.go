@@ -164,7 +164,7 @@ func (r *undeleteRun) undeleteAny() {
 func (r *undeleteRun) undelete(l *life, name string) (refusal error) {
 	r.logger.Info("OPERATOR undelete", "name", l.name, "id", l.id, "as", name)
 	r.insist("undeleting "+l.name, func(ctx context.Context, c *admin.Client) error {
-		u, err := c.UndeleteTopic(ctx, undeletion.Topic{Name: l.name, ID: l.id}, name, false)
+		u, err := c.UndeleteTopic(ctx, undeletion.Topic{Name: l.name, ID: l.id}, admin.UndeleteOptions{As: name})
 		switch {
 		case err == nil:
 			r.compared = r.compared || len(u.Warnings) > 0

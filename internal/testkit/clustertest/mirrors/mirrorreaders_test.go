@@ -1,0 +1,142 @@
+package mirrors
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
+)
+
+const readsAll = "Allow analyst Read Topic *"
+
+func allowWiderAccess(d *mirroring.Definition) { d.AllowWiderAccess = true }
+
+// wantNoMirror checks that the creation of a mirror is rejected with a problem, and stores nothing.
+func wantNoMirror(target, source *harness.Site, d mirroring.Definition, problem string) {
+	target.Helper()
+	d.Bootstrap, d.Topics = source.Addresses(), ".*"
+	target.WantOne(target.TryMirror(mirroring.Request{Action: mirroring.Create, Definition: &d, Execute: true}).Plan.Problems, problem)
+	target.Want("mirrors", len(target.TryMirror(mirroring.Request{Action: mirroring.List}).Mirrors), 0)
+}
+
+func TestMirrorIsRejectedIfItGivesMoreReaders(t *testing.T) {
+	withSettings(t, harness.WithSuperUser, harness.WithSuperUser, func(source, target *harness.Site) {
+		source.ChangeACLs(true, readsAll, "Deny analyst All Topic t")
+		source.Create("t", 1)
+		source.Write("t", "secret")
+		target.ChangeACLs(true, readsAll, "Allow local Read Topic t")
+		wantNoMirror(target, source, mirroring.Definition{}, "does not allow: User:analyst, User:local;")
+		wantNoMirror(target, source, mirroring.Definition{ACLs: true}, "run: gregor acls add local read topic:t --deny")
+		target.ChangeACLs(true, "Deny local Read Topic t")
+		target.MirrorFrom(source, copyAccess)
+		target.AwaitCaughtUp()
+		target.WantCopyOf(source, "t")
+
+		open := source.StartSite(21, 1, "")
+		wantNoMirror(open, source, mirroring.Definition{ACLs: true, Without: []string{mirroring.WithoutACLs}}, "set authorizer.class.name")
+		open.MirrorFrom(source, allowWiderAccess)
+		open.AwaitCaughtUp()
+		open.WantCopyOf(source, "t")
+	})
+}
+
+func TestMirrorTrustsNoACLsThatItCannotList(t *testing.T) {
+	withSettings(t, harness.WithSuperUser, harness.WithSuperUser, func(source, target *harness.Site) {
+		source.Create("t", 1)
+		source.Write("t", "secret")
+		source.ChangeACLs(true, "Allow ANONYMOUS All Topic *", readsAll)
+		source.RestartWith(harness.WithACLs)
+		target.ChangeACLs(true, readsAll)
+		wantNoMirror(target, source, mirroring.Definition{}, "needs Describe on the cluster")
+		target.ChangeACLs(false, readsAll) // only the super users are left
+		target.MirrorFrom(source, nil)
+		target.AwaitCaughtUp()
+	})
+}
+
+func TestMirrorKnowsTopicsThatEveryoneMayRead(t *testing.T) {
+	withSettings(t, harness.WithSuperUser+" allow.everyone.if.no.acl.found=true", "", func(source, target *harness.Site) {
+		source.Create("t", 1)
+		source.Write("t", "public")
+		target.MirrorFrom(source, nil)
+		target.AwaitCaughtUp()
+		source.ChangeACLs(true, "Allow a Write Topic t")
+		source.Write("t", "secret")
+		time.Sleep(time.Minute)
+		target.Want("records", target.Committed("t"), "public")
+	})
+}
+
+func TestMirrorWithholdsRecordsAfterADeny(t *testing.T) {
+	withSettings(t, harness.WithSuperUser, harness.WithSuperUser, func(source, target *harness.Site) {
+		source.ChangeACLs(true, readsAll)
+		target.ChangeACLs(true, readsAll)
+		source.Create("t", 1)
+		source.Create("other", 1)
+		source.Write("t", "public")
+		target.MirrorFrom(source, nil)
+		target.AwaitCaughtUp()
+
+		source.ChangeACLs(true, "Deny analyst Read Topic t", "Deny analyst Read Topic new")
+		source.Write("t", "secret")
+		source.Create("new", 1)
+		source.Write("new", "secret")
+		for _, interrupt := range []func(){func() {}, func() { target.RestartWith(harness.WithSuperUser) }} {
+			interrupt()
+			source.Write("other", "public")
+			time.Sleep(time.Minute)
+			target.WantCopyOf(source, "other")
+			target.Want("records", target.Committed("t"), "public")
+			target.Want("copies", target.Status().NumTopics, 2)
+			target.WantProblem("gregor acls add analyst read topic:t --deny")
+			target.WantProblem("gregor acls add analyst read topic:new --deny")
+		}
+
+		target.ChangeACLs(true, "Deny analyst Read Topic t", "Deny analyst Read Topic new")
+		time.Sleep(time.Minute)
+		target.WantCopyOf(source, "t")
+		target.WantCopyOf(source, "new")
+		target.WantHealth(1, true, "")
+	})
+}
+
+// The records follow each Deny at once, and not after the next periodic copy of the ACLs.
+func TestDenyArrivesBeforeTheNextRecord(t *testing.T) {
+	withSettings(t, harness.WithSuperUser, harness.WithSuperUser, func(source, target *harness.Site) {
+		source.Create("t", 1)
+		target.MirrorFrom(source, copyAccess)
+		var denied []string
+		for n := range 5 {
+			denied = append(denied, fmt.Sprintf("Deny u%d Read Topic t", n))
+			source.ChangeACLs(true, denied[n])
+			source.Write("t", "secret")
+			target.Poll(20*time.Millisecond, time.Minute, func() error {
+				if got := target.Status().Records; got <= int64(n) {
+					return fmt.Errorf("the copy has %d records", got)
+				}
+				return nil
+			})
+			wantACLsNow(target, denied...)
+		}
+	})
+}
+
+func TestFailbackGivesNoMoreReaders(t *testing.T) {
+	withSettings(t, harness.WithSuperUser, harness.WithSuperUser, func(primary, standby *harness.Site) {
+		const reader = "Allow a Read Topic t"
+		primary.ChangeACLs(true, reader)
+		primary.Create("t", 1)
+		standby.MirrorFrom(primary, copyAccess)
+		standby.AwaitCaughtUp()
+		standby.Mirror(mirroring.Failover)
+		standby.Mirror(mirroring.Delete)
+		standby.ChangeACLs(false, reader)
+		standby.Write("t", "secret")
+		wantNoMirror(primary, standby, mirroring.Definition{ACLs: true, Failback: true}, "does not allow: User:a")
+		primary.ChangeACLs(false, reader)
+		primary.MirrorFrom(standby, func(d *mirroring.Definition) { d.ACLs, d.Failback = true, true })
+		primary.AwaitCaughtUp()
+	})
+}
