@@ -32,6 +32,8 @@ func extensionRows() []extensionRow {
 		{kmsg.AlterPartitionAssignments, extension.SelfRepairTag, "resume", operators},
 		{kmsg.AlterPartitionAssignments, extension.DrainTag, `{"brokers":[1]}`, operators},
 		{kmsg.IncrementalAlterConfigs, extension.TemporaryTag, "", topicOwners},
+		{kmsg.AlterUserSCRAMCredentials, extension.EndSessionsTag, "", operators},
+		{kmsg.DescribeUserSCRAMCredentials, extension.ComparePasswordTag, "", operators}, // for the user of the previous row
 		{kmsg.AlterReplicaLogDirs, extension.SetAsideTag, "/none", operators},
 		{kmsg.DescribeCluster, extension.HealthTag, "in-sync", everyone},
 		{kmsg.DescribeCluster, extension.GroupViewTag, "orders", onlyRoot},
@@ -116,13 +118,20 @@ func (r extensionRow) request() kmsg.Request {
 	if assignment, ok := req.(*kmsg.AssignReplicasToDirsRequest); ok && r.tag != extension.WithdrawalTag {
 		assignment.Directories = nil
 	}
+	switch req := req.(type) {
+	case *kmsg.AlterUserSCRAMCredentialsRequest:
+		req.Deletions = nil
+		req.Upsertions = []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{Name: "u", Mechanism: 1, Iterations: 4096, SaltedPassword: []byte{1}}}
+	case *kmsg.DescribeUserSCRAMCredentialsRequest:
+		req.Users = []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: "u"}}
+	}
 	r.setTag(reflect.ValueOf(req).Elem())
 	return req
 }
 
 func (r extensionRow) setTag(message reflect.Value) {
 	message.FieldByName("UnknownTags").Addr().Interface().(*kmsg.Tags).Set(r.tag, []byte(r.value))
-	for _, name := range []string{"Directories", "Resources", "Topics", "Partitions"} {
+	for _, name := range []string{"Directories", "Resources", "Topics", "Partitions", "Upsertions", "Users"} {
 		if list := message.FieldByName(name); list.IsValid() && list.Len() > 0 && list.Index(0).Kind() == reflect.Struct {
 			r.setTag(list.Index(0))
 		}
@@ -185,7 +194,8 @@ func TestEveryExtensionObeysACLs(t *testing.T) {
 		for _, row := range extensionRows() {
 			name := fmt.Sprint("API key ", int(row.key))
 			if row.tag != 0 {
-				name = fmt.Sprint(strings.Replace(row.key.Name(), "PartitionAssignments", "PartitionReassignments", 1), " tag ", row.tag)
+				kafkaNames := strings.NewReplacer("PartitionAssignments", "PartitionReassignments", "SCRAM", "Scram")
+				name = fmt.Sprint(kafkaNames.Replace(row.key.Name()), " tag ", row.tag)
 			}
 			tested = append(tested, name)
 			n.checkRoles(fmt.Sprintf("%s %.70q", name, row.value), row.permitted, func(role string) (bool, string) {
@@ -193,6 +203,10 @@ func TestEveryExtensionObeysACLs(t *testing.T) {
 					allowed, response := n.requestAs(role, false, row.request())
 					n.wantText(response, hidden) // as in Kafka, Describe on the cluster lists all groups
 					return allowed, ""
+				}
+				if row.tag == extension.ComparePasswordTag { // without the permission, the tag is ignored
+					_, response := n.requestAs(role, false, row.request())
+					return strings.Contains(response, `"salt"`), response
 				}
 				if row.tag != 0 {
 					return n.requestAs(role, row.forController(), row.request())

@@ -48,7 +48,7 @@ then nothing is changed. What the file does not list is kept, unless --prune nam
 	f := cmd.Flags()
 	f.StringVarP(&o.path, "file", "f", "", "the YAML `file`, or - for standard input")
 	f.StringSliceVar(&o.prune, "prune", nil, "delete these `kinds` if the file does not list them: topics, configs, users, acls, quotas or all")
-	f.BoolVar(&o.KeepPasswords, "keep-passwords", false, "do not set the passwords of existing users again")
+	f.BoolVar(&o.KeepPasswords, "keep-passwords", false, "do not change the passwords of existing users")
 	f.BoolVar(&o.KeepPartitions, "keep-partitions", false, "only warn if a topic has more partitions than the file says")
 	addThrottleFlag(cmd, &o.throttle, reassignmentTraffic)
 	addChangeFlags(cmd)

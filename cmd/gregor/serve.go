@@ -91,8 +91,9 @@ variables and files. Its URL takes these parameters, after ? and separated by &:
 The credentials of a container come from AZURE_STORAGE_KEY, AZURE_STORAGE_SAS_TOKEN or a workload identity. Its URL
 takes endpoint, ca-file and credentials=managed-identity.
 
---apply creates and alters topics, users, ACLs and quotas as "gregor apply" does, at each startup. The node is
-not ready until that has succeeded (docs/configuration.md#apply-a-file).
+--apply creates and alters topics, users, ACLs and quotas as "gregor apply" does, at each startup, but never
+changes the password of an existing user. The node is not ready until that has succeeded
+(docs/configuration.md#apply-a-file).
 
 --env reads the KAFKA_* variables of Kafka's container images (docs/container.md#environment-variables), and prints the lines
 of Kafka's log that Testcontainers modules wait for to standard output.

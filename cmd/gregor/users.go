@@ -25,12 +25,19 @@ credential for the mechanism that it uses. The first user of a cluster comes fro
 "gregor serve --add-scram". gregor's own commands take --user, --tls and -X, or a file in --command-config.`
 	var file string
 	var iterations int32
+	var endSessions bool
 	mechanisms := mechanismFlag{scram.SHA256, scram.SHA512}
 	add := &cobra.Command{
 		Use: "add USER", Short: "Add a user, or change a user's password", Args: cobra.ExactArgs(1),
+		Long: `Add a user, or change a user's password.
+
+New connections need the new password at once. The connections that the old password has opened are closed
+after the rollout time, which the command prints (gregor.sasl.password.rollout.ms, one hour by default).
+If the old password has leaked, use --end-sessions. Setting the same password again changes nothing.`,
 		Example: `  gregor users add alice
   gregor users add alice --password-file alice.txt
-  pass show kafka/alice | gregor users add alice`,
+  pass show kafka/alice | gregor users add alice
+  gregor users add alice --end-sessions`,
 	}
 	add.Flags().StringVar(&file, "password-file", "", "read the new password from the first line of this `file` (default: standard input, or a prompt on a terminal)")
 	f.add(add, show(render.SetCredentials, func(c *call) ([]admin.Credential, error) {
@@ -47,12 +54,21 @@ credential for the mechanism that it uses. The first user of a cluster comes fro
 			return nil, usagef("%s has the password of --user, but here --password-file is the new password of %q; "+
 				"name another file, or pass the new password on standard input", file, c.args[0])
 		}
+		if endSessions {
+			return c.client.SetPasswordAndEndSessions(c.ctx, c.args[0], security.Hide(password), mechanisms, iterations)
+		}
 		return c.client.SetPassword(c.ctx, c.args[0], security.Hide(password), mechanisms, iterations)
 	}))
-	beforeRun(add, func() error { return admin.CheckIterations(iterations) }) // before the password is typed
-	add.Flags().Int32Var(&iterations, "iterations", scram.IterationsMin, "SCRAM iteration count, from 4096 to 16384")
+	beforeRun(add, func() error { // before the password is typed
+		if !add.Flags().Changed("iterations") {
+			return nil
+		}
+		return admin.CheckIterations(iterations)
+	})
+	add.Flags().Int32Var(&iterations, "iterations", 0, "SCRAM iteration count, from 4096 to 16384 (default: that of the old password, or 4096)")
+	add.Flags().BoolVar(&endSessions, "end-sessions", false, "close the connections of the old password at once, and remove the user's delegation tokens")
 	remove := f.add(&cobra.Command{
-		Use: "remove USER", Short: "Remove a user's credentials; open connections, tokens and ACLs are not affected", Args: cobra.ExactArgs(1),
+		Use: "remove USER", Short: "Remove a user, close its connections and remove its delegation tokens; its ACLs remain", Args: cobra.ExactArgs(1),
 		Example: "  gregor users remove alice",
 	}, func(c *call) error {
 		if warning := c.client.LastUserWarning(c.ctx, c.args[0], mechanisms); warning != "" {

@@ -212,6 +212,7 @@ func (s *session) token(ctx context.Context, token []byte, now time.Time) (wire.
 		s.expires = now.Add(limit)
 	}
 	step.Caller, step.Final = &s.caller, s.expires.IsZero()
+	step.Group = identity.Group
 	return step, nil
 }
 

@@ -2,25 +2,37 @@ package api
 
 import (
 	"context"
+	"crypto/hmac"
+	"encoding/json"
 	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
 )
 
 // describeUserSCRAM returns the SCRAM mechanisms and iteration counts of users, but never their keys. An empty user
 // list requests all users.
-func (s *Server) describeUserSCRAM(_ context.Context, _ *Request, req *kmsg.DescribeUserSCRAMCredentialsRequest) (*kmsg.DescribeUserSCRAMCredentialsResponse, error) {
+func (s *Server) describeUserSCRAM(_ context.Context, r *Request, req *kmsg.DescribeUserSCRAMCredentialsRequest) (*kmsg.DescribeUserSCRAMCredentialsResponse, error) {
 	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
 	img := s.Metadata()
 	requested := make(map[string]int)
+	storedKeys := make(map[string][]byte) // of the users whose password is to be compared
 	for _, u := range req.Users {
 		requested[u.Name]++
+		if key, found := extension.Find(&u.UnknownTags, extension.ComparePasswordTag); found {
+			storedKeys[u.Name] = key
+		}
+	}
+	// A comparison tests a password without the delay of a failed login, so it is only for callers who could set one.
+	if len(storedKeys) > 0 && !s.authorizeSilently(r, acl.Alter, acl.Cluster, acl.ClusterName) {
+		clear(storedKeys)
 	}
 	if len(req.Users) == 0 {
 		for r := range img.ScramCredentials() {
@@ -35,10 +47,27 @@ func (s *Server) describeUserSCRAM(_ context.Context, _ *Request, req *kmsg.Desc
 		if err != nil {
 			result.CredentialInfos = nil
 		}
+		if key, found := storedKeys[user]; found {
+			s.comparePassword(img, &result, key)
+		}
 		result.ErrorCode, result.ErrorMessage = errcode.Of(err), errcode.Message(err)
 		resp.Results = append(resp.Results, result)
 	}
 	return resp, nil
+}
+
+// comparePassword adds extension.ComparePasswordTag to the credentials of a result.
+func (s *Server) comparePassword(img *metadata.Image, result *kmsg.DescribeUserSCRAMCredentialsResponseResult, storedKey []byte) {
+	for i := range result.CredentialInfos {
+		info := &result.CredentialInfos[i]
+		stored := img.Scram(metadata.ScramKey{User: result.User, Mechanism: info.Mechanism})
+		value, _ := json.Marshal(extension.PasswordComparison{ // cannot fail
+			Salt:      stored.Salt,
+			Matches:   hmac.Equal(stored.StoredKey, storedKey),
+			RolloutMs: s.Config().Milliseconds("gregor.sasl.password.rollout.ms").Milliseconds(),
+		})
+		info.UnknownTags.Set(extension.ComparePasswordTag, value)
+	}
 }
 
 func checkSCRAMUser(user string, times, credentials int) error {

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
@@ -30,11 +31,16 @@ func (s *Server) alterUserSCRAM(ctx context.Context, r *Request, req *kmsg.Alter
 	}
 	resp := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()
 	for _, u := range users {
-		resp.Results = append(resp.Results, kmsg.AlterUserSCRAMCredentialsResponseResult{User: u.Name, ErrorCode: errcode.Of(u.Err), ErrorMessage: errcode.Message(u.Err)})
+		result := kmsg.AlterUserSCRAMCredentialsResponseResult{User: u.Name, ErrorCode: errcode.Of(u.Err), ErrorMessage: errcode.Message(u.Err)}
 		what := "SCRAM credential set"
 		if u.Remove {
 			what = "SCRAM credential removed"
 		}
+		if u.Err == nil && u.EndSessions {
+			what = "SCRAM credential set, and its sessions and the user's delegation tokens ended"
+			result.UnknownTags.Set(extension.EndSessionsTag, nil)
+		}
+		resp.Results = append(resp.Results, result)
 		if u.Err == nil {
 			s.audit(r, what, "user", u.Name, "mechanism", u.Mechanism.String())
 		}
@@ -48,8 +54,10 @@ func userChanges(req *kmsg.AlterUserSCRAMCredentialsRequest) []controller.UserCh
 		changes = append(changes, controller.UserChange{Name: d.Name, Mechanism: scram.Mechanism(d.Mechanism), Remove: true})
 	}
 	for _, u := range req.Upsertions {
+		_, endSessions := extension.Find(&u.UnknownTags, extension.EndSessionsTag)
 		changes = append(changes, controller.UserChange{
 			Name: u.Name, Mechanism: scram.Mechanism(u.Mechanism), Iterations: int(u.Iterations), Salt: u.Salt, SaltedPassword: security.Hide(string(u.SaltedPassword)),
+			EndSessions: endSessions,
 		})
 	}
 	return changes

@@ -197,6 +197,29 @@ func changeToken(img *metadata.Image, id string, c TokenChange, g decisionContex
 	return []metadata.Record{&metadata.RemoveDelegationTokenRecord{TokenID: id}}, &gone, nil
 }
 
+// removeTokensOf removes the tokens that some principals own. It also removes those that they have requested for other
+// owners, because a requester has received the HMAC.
+func removeTokensOf(img *metadata.Image, principals map[string]bool) []metadata.Record {
+	if len(principals) == 0 {
+		return nil
+	}
+	var ids []string
+	for t := range img.DelegationTokens() {
+		if principals[t.Owner] || principals[t.Requester] {
+			ids = append(ids, t.TokenID)
+		}
+	}
+	slices.Sort(ids)
+	return tokenRemovals(ids)
+}
+
+func tokenRemovals(ids []string) (records []metadata.Record) {
+	for _, id := range ids {
+		records = append(records, &metadata.RemoveDelegationTokenRecord{TokenID: id})
+	}
+	return records
+}
+
 // sweptMax limits the tokens that one batch removes.
 const sweptMax = 1000
 
@@ -216,8 +239,5 @@ func sweepTokens(img *metadata.Image, g decisionContext) (records []metadata.Rec
 		}
 	}
 	slices.Sort(ids)
-	for _, id := range ids[:min(len(ids), sweptMax)] {
-		records = append(records, &metadata.RemoveDelegationTokenRecord{TokenID: id})
-	}
-	return records, len(ids) > sweptMax, nil
+	return tokenRemovals(ids[:min(len(ids), sweptMax)]), len(ids) > sweptMax, nil
 }

@@ -19,6 +19,9 @@ type UserChange struct {
 	Mechanism scram.Mechanism
 	Remove    bool
 
+	// EndSessions removes the old credential before the new one is set, and removes the user's delegation tokens.
+	EndSessions bool
+
 	Iterations     int
 	Salt           []byte
 	SaltedPassword security.Secret
@@ -42,7 +45,8 @@ func UserRecord(name string, m scram.Mechanism, c scram.Credential) metadata.Rec
 	}
 }
 
-// AlterUsers applies the valid changes, at most one per user. (Kafka class ScramControlManager, KIP-554.)
+// AlterUsers applies the valid changes, at most one per user. A user who loses its last credential also loses its
+// delegation tokens. (Kafka class ScramControlManager, KIP-554.)
 func (c *Controller) AlterUsers(ctx context.Context, changes []UserChange) ([]ChangedUser, error) {
 	return decide(ctx, c, false,
 		func(img *metadata.Image, _ decisionContext) ([]metadata.Record, []ChangedUser, error) {
@@ -91,17 +95,44 @@ func alterUsers(img *metadata.Image, changes []UserChange) (records []metadata.R
 			users[i].Err = reject(DuplicateResource, "A user credential cannot be altered twice in the same request")
 		}
 	}
+	revoked := map[string]bool{} // by principal
 	for _, u := range users {
-		switch m := u.Mechanism; {
-		case u.Err != nil:
-		case u.Remove:
-			records = append(records, &metadata.RemoveUserScramCredentialRecord{Name: u.Name, Mechanism: int8(m)})
-		default:
-			records = append(records,
-				UserRecord(u.Name, m, m.Credential([]byte(u.SaltedPassword.Reveal()), u.Salt, u.Iterations)))
+		if u.Err != nil {
+			continue
+		}
+		records = append(records, u.records(img)...)
+		if u.revokesTokens(img) {
+			revoked[string(security.User(u.Name))] = true
 		}
 	}
-	return records, users, nil
+	return append(records, removeTokensOf(img, revoked)...), users, nil
+}
+
+func hasCredential(img *metadata.Image, user string, m scram.Mechanism) bool {
+	return img.Scram(metadata.ScramKey{User: user, Mechanism: int8(m)}) != nil
+}
+
+// records returns the records of a valid change.
+func (c *UserChange) records(img *metadata.Image) (records []metadata.Record) {
+	m := c.Mechanism
+	removesOld := c.Remove || c.EndSessions
+	if removesOld && hasCredential(img, c.Name, m) { // Kafka fails on the removal of a credential that does not exist
+		records = append(records, &metadata.RemoveUserScramCredentialRecord{Name: c.Name, Mechanism: int8(m)})
+	}
+	if !c.Remove {
+		credential := m.Credential([]byte(c.SaltedPassword.Reveal()), c.Salt, c.Iterations)
+		records = append(records, UserRecord(c.Name, m, credential))
+	}
+	return records
+}
+
+// revokesTokens reports whether a valid change removes the user's delegation tokens.
+func (c *UserChange) revokesTokens(img *metadata.Image) bool {
+	keepsAnother := slices.ContainsFunc([]scram.Mechanism{scram.SHA256, scram.SHA512}, func(m scram.Mechanism) bool {
+		return m != c.Mechanism && hasCredential(img, c.Name, m)
+	})
+	removesUser := c.Remove && !keepsAnother
+	return removesUser || c.EndSessions
 }
 
 func (c *UserChange) check(img *metadata.Image) error {
@@ -112,7 +143,7 @@ func (c *UserChange) check(img *metadata.Image) error {
 		return reject(UnacceptableCredential, "Username must not be empty")
 	case !c.Mechanism.Valid():
 		return reject(UnsupportedSASLMechanism, "Unknown SCRAM mechanism")
-	case c.Remove && img.Scram(metadata.ScramKey{User: c.Name, Mechanism: int8(c.Mechanism)}) == nil:
+	case c.Remove && !hasCredential(img, c.Name, c.Mechanism):
 		return reject(ResourceNotFound, "Attempt to delete a user credential that does not exist")
 	case c.Remove:
 	case c.Iterations < scram.IterationsMin:

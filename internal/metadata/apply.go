@@ -42,6 +42,8 @@ type edit struct {
 	scram      keyedEdit[ScramKey, UserScramCredentialRecord]
 	tokens     keyedEdit[string, DelegationTokenRecord]
 
+	removedScram []ScramKey // in the order of the records
+
 	ownedTopics    map[*Topic]bool                 // topics that only the next image references
 	pending        map[*Topic]map[int32]*Partition // partitions that arrived before a lower-numbered one
 	ownedConfigs   map[ConfigResource]bool
@@ -116,6 +118,7 @@ func (e *edit) apply(r Record) error {
 		e.scram.set(ScramKey{r.Name, r.Mechanism}, r)
 	case *RemoveUserScramCredentialRecord:
 		e.scram.set(ScramKey{r.Name, r.Mechanism}, nil)
+		e.removedScram = append(e.removedScram, ScramKey{r.Name, r.Mechanism})
 	case *DelegationTokenRecord:
 		e.tokens.set(r.TokenID, r)
 	case *RemoveDelegationTokenRecord:
@@ -484,6 +487,7 @@ func (e *edit) finish(offset int64, epoch int32) (*Image, *Delta, error) {
 	img.clientQuotas, d.ClientQuotas = e.quotas.done(cmp.Compare)
 	img.acls, d.ACLs = e.acls.done(uuid.Compare)
 	img.scram, d.Scram = e.scram.done(ScramKey.Compare)
+	d.RemovedScram = slices.Compact(slices.SortedFunc(slices.Values(e.removedScram), ScramKey.Compare))
 	img.tokens, d.DelegationTokens = e.tokens.done(cmp.Compare)
 	for name := range e.changed {
 		e.finishTopic(e.before.Topic(name), img.Topic(name))

@@ -30,6 +30,10 @@ type Delta struct {
 	ACLs             []uuid.UUID
 	Scram            []ScramKey
 	DelegationTokens []string
+
+	// RemovedScram lists, in ascending order, the keys of Scram that were removed, even if After has them again. Diff
+	// cannot tell a replacement from a removal and an addition, so it lists both.
+	RemovedScram []ScramKey
 }
 
 // A TopicChange is a topic before and after. Old is nil for a new topic.

@@ -26,6 +26,11 @@ func Diff(before, after *Image) *Delta {
 		Scram:            differingKeys(before.scram, after.scram, ScramKey.Compare),
 		DelegationTokens: differingKeys(before.tokens, after.tokens, cmp.Compare),
 	}
+	for _, key := range d.Scram {
+		if before.Scram(key) != nil {
+			d.RemovedScram = append(d.RemovedScram, key)
+		}
+	}
 	d.diffTopics()
 	d.diffConfigs()
 	d.diffBrokers()

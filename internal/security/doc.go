@@ -4,6 +4,7 @@
 //	sasl, scram     the SASL mechanisms; SCRAM credentials
 //	username        checks the user names that rules make of certificates and Kerberos principals
 //	acl             the authorizer; decides whether a copy of a topic has more readers than its original
+//	sessions        ends a session with the credential that has opened it
 //	clientauth      applies the security settings of a client properties file
 //	visibility      finds out which parts of a cluster ACLs hide from a client
 package security

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/security/sessions"
 	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
@@ -72,6 +73,9 @@ type ClientListener struct {
 	Mechanisms       []string // of SASL
 	DelegationTokens bool
 	SubjectClaim     string // names the user in an OAUTHBEARER token
+
+	// GroupOf is sasl.Server.GroupOf. It is nil without SASL.
+	GroupOf func(mechanism, user string, byToken bool) *sessions.Group
 
 	Address string                                                               // the bootstrap server
 	Dial    func(ctx context.Context, network, address string) (net.Conn, error) // includes TLS, without a client certificate

@@ -19,6 +19,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/security/sasl"
+	"github.com/gregor-kafka/gregor/internal/security/sessions"
 	"github.com/gregor-kafka/gregor/internal/security/tlsconf"
 	"github.com/gregor-kafka/gregor/internal/support/periodic"
 	"github.com/gregor-kafka/gregor/internal/support/security"
@@ -59,8 +60,9 @@ type Set struct {
 	logger  *slog.Logger
 	started *component.Stack
 
-	list  []*Channel // set at startup
-	users users
+	list     []*Channel // set at startup
+	users    users
+	sessions *sessions.Table // set at startup
 
 	// mu serializes reloads. It is held while files are read.
 	mu struct {
@@ -85,6 +87,7 @@ func (cs *Set) SetUp(ctx context.Context, c *config.Broker) error {
 		return err
 	}
 	cs.mu.config = c
+	cs.setUpSessions(c)
 	var errs []error
 	if err := cs.checkControllerAccess(c, listeners); err != nil {
 		errs = append(errs, err)
@@ -144,6 +147,7 @@ func (cs *Set) addChannel(ctx context.Context, c *config.Broker, l config.Listen
 	}
 	ch.SASL, err = sasl.NewServer(ctx, sasl.Options{
 		Config: view, Env: cs.saslEnv(ch), Users: &cs.users, Loopback: l.Loopback(), TokenKey: security.Hide(c.TokenKey()),
+		Listener: l.Name, Sessions: cs.sessions,
 	})
 	if err == nil {
 		cs.started.OnStop("SASL of "+l.Name, func(context.Context) error {

@@ -3,6 +3,7 @@ package channels
 import (
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -18,6 +19,8 @@ import (
 type users struct {
 	quorum atomic.Pointer[quorum.Quorum]
 	local  atomic.Pointer[metadata.Image] // see Set.UseLocalUsers
+
+	switching sync.Mutex // held while local changes, and while changes are reported to the sessions
 }
 
 func (u *users) image() *metadata.Image {
@@ -31,26 +34,48 @@ func (u *users) image() *metadata.Image {
 }
 
 func (u *users) Scram(m scram.Mechanism, user string) (scram.Credential, bool) {
-	r := u.image().Scram(metadata.ScramKey{User: user, Mechanism: int8(m)})
+	return imageUsers{u.image()}.Scram(m, user)
+}
+
+func (u *users) Token(id string) (owner security.Principal, expires time.Time, ok bool) {
+	return imageUsers{u.image()}.Token(id)
+}
+
+// imageUsers implements sasl.Users on one image.
+type imageUsers struct{ img *metadata.Image }
+
+func (u imageUsers) Scram(m scram.Mechanism, user string) (scram.Credential, bool) {
+	r := u.img.Scram(metadata.ScramKey{User: user, Mechanism: int8(m)})
 	if r == nil {
 		return scram.Credential{}, false
 	}
 	return scram.Credential{Salt: r.Salt, StoredKey: r.StoredKey, ServerKey: r.ServerKey, Iterations: int(r.Iterations)}, true
 }
 
-func (u *users) Token(id string) (owner security.Principal, expires time.Time, ok bool) {
-	r := u.image().DelegationToken(id)
+func (u imageUsers) Token(id string) (owner security.Principal, expires time.Time, ok bool) {
+	r := u.img.DelegationToken(id)
 	if r == nil {
 		return "", time.Time{}, false
 	}
 	return security.Principal(r.Owner), time.UnixMilli(r.ExpirationTimestamp), true
 }
 
-// FollowUsers makes the users and tokens in the metadata of q valid for authentication.
-func (cs *Set) FollowUsers(q *quorum.Quorum) { cs.users.quorum.Store(q) }
+// FollowUsers makes the users and tokens in the metadata of q valid for authentication, and ends their sessions with them.
+func (cs *Set) FollowUsers(q *quorum.Quorum) {
+	q.Subscribe(cs.followSessions) // first, so that no login precedes it
+	cs.users.quorum.Store(q)
+}
 
-// UseLocalUsers takes the users from img, which the quorum has not confirmed, until it is called with nil.
-func (cs *Set) UseLocalUsers(img *metadata.Image) { cs.users.local.Store(img) }
+// UseLocalUsers takes the users from img, which the quorum has not confirmed, until it is called with nil. It ends
+// the sessions of the credentials that differ afterwards.
+func (cs *Set) UseLocalUsers(img *metadata.Image) {
+	cs.users.switching.Lock()
+	defer cs.users.switching.Unlock()
+	before := cs.users.image()
+	if cs.users.local.Swap(img) != img {
+		reportCredentials(cs.sessions, metadata.Diff(before, cs.users.image()))
+	}
+}
 
 // TokenOwner returns the owner of a delegation token, or "" if there is no such token.
 func (cs *Set) TokenOwner(id string) security.Principal {

@@ -45,6 +45,7 @@ func (n *consoleNode) describe(l clientListener) web.ClientListener {
 	d, via := web.ClientListener{Name: l.Name, Protocol: l.Protocol}, l
 	if l.Protocol.SASL() {
 		d.Mechanisms, d.DelegationTokens = n.opts.Channels.Find(l.Name).SASL.Mechanisms(), n.config.TokenKey() != ""
+		d.GroupOf = n.opts.Channels.Find(l.Name).SASL.GroupOf
 		d.SubjectClaim = n.config.Channel(l.Name).OfMechanism("OAUTHBEARER").String("sasl.oauthbearer.sub.claim.name")
 	} else if i := slices.IndexFunc(n.listeners, func(o clientListener) bool {
 		return o.Name == n.config.InterBrokerListener() && o.Protocol == l.Protocol && !n.opts.Channels.NeedsCertificate(o.Name)

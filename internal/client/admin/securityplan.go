@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"bytes"
 	"context"
 	"slices"
 
@@ -45,23 +46,18 @@ func (c *Client) awaitACL(ctx context.Context, b acl.Binding, exists bool) {
 	})
 }
 
-// awaitCredentials waits briefly until all brokers have applied the creation or the removal of a user's credentials.
-// The protocol does not show whether a broker has a changed password.
-func (c *Client) awaitCredentials(ctx context.Context, user string, mechanisms []scram.Mechanism, exists bool) {
+// awaitCredentials waits briefly until all brokers have a user's credentials with the given salts. A nil salt stands for a
+// removed credential. Apache Kafka does not show salts, so there it cannot wait for a changed password.
+func (c *Client) awaitCredentials(ctx context.Context, user string, salts map[scram.Mechanism][]byte) {
 	c.awaitPropagation(ctx, func(ctx context.Context, broker kmsg.Requestor) (bool, error) {
-		req := kmsg.DescribeUserSCRAMCredentialsRequest{Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: user}}}
-		resp, err := req.RequestWith(ctx, broker)
-		if err != nil {
-			return false, err
-		}
-		found := map[int8]bool{}
-		for _, result := range resp.Results {
-			for _, info := range result.CredentialInfos {
-				found[info.Mechanism] = true
+		stored, err := describePassword(ctx, broker, user, nil)
+		for m, salt := range salts {
+			s, exists := stored[m]
+			if exists != (salt != nil) || s.Compared && !bytes.Equal(s.Salt, salt) {
+				return false, err
 			}
 		}
-		pending := slices.ContainsFunc(mechanisms, func(m scram.Mechanism) bool { return found[int8(m)] != exists })
-		return !pending, responseError(resp.ErrorCode, resp.ErrorMessage)
+		return true, err
 	})
 }
 

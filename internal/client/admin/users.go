@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-kafka/gregor/internal/security/scram"
-	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 // A Credential describes one SCRAM credential of a user, without its secret.
@@ -19,6 +18,11 @@ type Credential struct {
 	User       string `json:"user"`
 	Mechanism  string `json:"mechanism"`
 	Iterations int32  `json:"iterations"` // 0 in the result of RemoveUser
+
+	// Only in the result of setting a password. None is set for a new credential, or if the cluster does not tell.
+	Unchanged     bool   `json:"unchanged,omitempty"`     // it had the same password, so its sessions continue
+	RolloutMs     *int64 `json:"rolloutMs,omitempty"`     // the sessions of the old credential end after this time
+	SessionsEnded bool   `json:"sessionsEnded,omitempty"` // they have ended, and the user's delegation tokens are removed
 }
 
 // ListUsers returns the SCRAM credentials of the given users, or of all users if none is given.
@@ -37,7 +41,7 @@ func (c *Client) ListUsers(ctx context.Context, users ...string) (list []Credent
 			return nil, userError(u.User, u.Err, u.ErrMessage)
 		}
 		for _, info := range u.CredInfos {
-			list = append(list, Credential{u.User, info.Mechanism.String(), info.Iterations})
+			list = append(list, Credential{User: u.User, Mechanism: info.Mechanism.String(), Iterations: info.Iterations})
 		}
 	}
 	return list, nil
@@ -51,32 +55,12 @@ func CheckIterations(n int32) error {
 	return nil
 }
 
-// SetPassword creates or replaces a user's credential for each mechanism, and returns the credentials that it set. It sends
-// one request per mechanism, because a request may name a user only once.
-func (c *Client) SetPassword(ctx context.Context, user string, password security.Secret, mechanisms []scram.Mechanism, iterations int32) (set []Credential, _ error) {
-	if err := CheckIterations(iterations); err != nil {
-		return nil, err
-	}
-	for _, m := range mechanisms {
-		salt := scram.NewSalt()
-		salted, err := m.Salt(password, salt, int(iterations))
-		if err != nil {
-			return set, err
-		}
-		upsert := kadm.UpsertSCRAM{User: user, Mechanism: kadm.ScramMechanism(m), Iterations: iterations, Salt: salt, SaltedPassword: salted}
-		if err := firstUserError(c.adm().AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{upsert})); err != nil {
-			return set, err
-		}
-		set = append(set, Credential{user, m.String(), iterations})
-	}
-	c.awaitCredentials(ctx, user, mechanisms, true)
-	return set, nil
-}
-
 // RemoveUser deletes a user's credentials for the given mechanisms, and returns those that it deleted. It fails if the
 // user has none of them.
 func (c *Client) RemoveUser(ctx context.Context, user string, mechanisms []scram.Mechanism) (removed []Credential, _ error) {
-	for _, m := range mechanisms {
+	gone := map[scram.Mechanism][]byte{}
+	for _, m := range c.ownMechanismLast(ctx, user, mechanisms) {
+		gone[m] = nil
 		err := firstUserError(c.adm().AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: user, Mechanism: kadm.ScramMechanism(m)}}, nil))
 		switch {
 		case err == nil:
@@ -88,7 +72,8 @@ func (c *Client) RemoveUser(ctx context.Context, user string, mechanisms []scram
 	if removed == nil {
 		return nil, noCredentialError(user, mechanisms)
 	}
-	c.awaitCredentials(ctx, user, mechanisms, false)
+	c.awaitCredentials(ctx, user, gone)
+	slices.SortFunc(removed, compareMechanisms)
 	return removed, nil
 }
 

@@ -103,7 +103,13 @@ func planSetUser(r *request, in changeInput, _ any) (*changePlan, error) {
 			if err != nil && len(set) > 0 {
 				err = fmt.Errorf("the password was set only for %s: %w", set[0].Mechanism, err)
 			}
-			return changeResult{"Set the password of user " + u.name + ".", "users", "Open the users"}, err
+			text := "Set the password of user " + u.name + "."
+			for _, credential := range set {
+				if effect := credential.Effect(); effect != "" {
+					text += " " + credential.Mechanism + ": " + effect + "."
+				}
+			}
+			return changeResult{text, "users", "Open the users"}, err
 		},
 	}
 	for _, m := range u.mechanisms {
@@ -125,7 +131,7 @@ func planSetUser(r *request, in changeInput, _ any) (*changePlan, error) {
 }
 
 func removeUserForm(*request, changeInput) (*changeForm, error) {
-	return userForm("Remove a user's SCRAM credentials. The user's open connections, delegation tokens, ACLs and quotas remain."), nil
+	return userForm("Remove a user's SCRAM credentials. That closes their connections, and the last one also removes the user's delegation tokens. ACLs and quotas remain."), nil
 }
 
 func planRemoveUser(r *request, in changeInput, _ any) (*changePlan, error) {

@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	credentials "github.com/gregor-kafka/gregor/internal/security/sessions"
 	"github.com/gregor-kafka/gregor/internal/support/security"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
@@ -22,6 +23,7 @@ type identity struct {
 	listener  string             // "" outside a broker
 	principal security.Principal // "" if only the brokers know it
 	plaintext bool               // the listener has neither passwords nor encryption, so plain HTTP exposes nothing more
+	group     *credentials.Group // ends the session with its credential; nil outside a broker
 }
 
 // The kinds of credentials.
@@ -81,6 +83,7 @@ func (m method) identity(node web.ConsoleNode, user, secret string) (identity, e
 	who := identityOn(m.listener, security.User(user))
 	who.brokers.Credentials = &admin.Credentials{Mechanism: m.mechanism, User: user, Secret: security.Hide(secret), DelegationToken: m.Kind == byDelegationToken}
 	who.user = user
+	who.group = m.listener.GroupOf(m.mechanism, user, m.Kind == byDelegationToken) // before the login, so that no removal is missed
 	switch m.Kind {
 	case byDelegationToken:
 		who.principal = node.TokenOwner(user)

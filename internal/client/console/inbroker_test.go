@@ -190,16 +190,19 @@ func TestSignInWithKafkaCredentials(t *testing.T) {
 		byToken := f.cookie
 		isAlice(f.trySignIn("alice", "scrambled", "method", "SCRAM-SHA-512"))
 
-		// A session ends when its credentials stop working, and only then.
-		_, err = f.admin.RemoveUser(f.Context(), "alice", []scram.Mechanism{scram.SHA512})
-		f.must(err)
-		time.Sleep(2 * checkInterval)
-		f.wantSession(false)
-		f.cookie = byToken
-		f.wantSession(true)
+		// A session ends as soon as its credential is removed, and only then.
+		byScram := f.cookie
 		_, err = f.admin.ExpireToken(f.Context(), token.ID, -1)
 		f.must(err)
+		f.cookie = byToken
+		f.wantSession(false)
+		f.cookie = byScram
 		time.Sleep(2 * checkInterval)
+		f.wantSession(true)
+		_, err = f.admin.RemoveUser(f.Context(), "alice", []scram.Mechanism{scram.SHA512})
+		f.must(err)
+		_, err = f.admin.SetPassword(f.Context(), "alice", security.Hide("scrambled"), []scram.Mechanism{scram.SHA512}, 4096)
+		f.must(err)
 		f.wantSession(false)
 
 		for _, secret := range []string{"pw-alice", "pw-bob", "scrambled", token.HMAC} {

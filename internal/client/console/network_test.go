@@ -181,7 +181,7 @@ func TestDeletedUserLosesOpenResponses(t *testing.T) {
 				f.console.ServeHTTP(w, f.via(f.request(http.MethodGet, target, nil)))
 			}()
 			body := w.Body.String()
-			if took := time.Since(start); took > busyCheckInterval+3*time.Second || !strings.Contains(body, "the credentials are no longer valid") || strings.Contains(body, `"retry"`) {
+			if took := time.Since(start); took > 3*time.Second || !strings.Contains(body, "the credential was removed") || strings.Contains(body, `"retry"`) {
 				f.Errorf("%s ended after %v with %q", target, took, body[max(len(body)-200, 0):])
 			}
 			f.wantSession(false)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	credentials "github.com/gregor-kafka/gregor/internal/security/sessions"
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
@@ -93,8 +94,10 @@ func (all *sessions) add(s *session, resumed string, admit func(web.Browser) err
 		slices.MaxFunc(own, func(a, b *session) int { return cmp.Compare(a.idle(), b.idle()) }).end(errors.New("replaced by a newer session"))
 	}
 	all.mu.open[digestOf(cookie)] = s
+	leave := s.group.Join(func(why credentials.Reason) { s.end(errors.New(string(why))) })
 	all.watching.Go(func() {
 		all.watch(s, admit)
+		leave()
 		all.remove(digestOf(cookie), s)
 	})
 	return cookie, nil
@@ -141,8 +144,8 @@ func (all *sessions) watch(s *session, admit func(web.Browser) error) {
 	}
 }
 
-// checkCredentials authenticates again, because brokers keep serving the connections of a deleted user. It returns no
-// error if the cluster is merely unavailable.
+// checkCredentials authenticates again, because a session's group is unknown outside a broker, and does not cover OAuth
+// tokens. It returns no error if the cluster is merely unavailable.
 func checkCredentials(ctx context.Context, brokers admin.Brokers) error {
 	if brokers.Credentials == nil && brokers.ConfigFile == "" && len(brokers.Properties) == 0 {
 		return nil

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/security/sessions"
 	"github.com/gregor-kafka/gregor/internal/support/metrics"
 	"github.com/gregor-kafka/gregor/internal/support/security"
 )
@@ -59,6 +60,7 @@ type Step struct {
 	Pass     bool             // the frame is an ordinary request for the Handler
 	Response []byte           // a frame without its size prefix, or nil
 	Caller   *security.Caller // set if the frame completed an authentication
+	Group    *sessions.Group  // with Caller: ends the connection with its credential; may be nil
 	Final    bool             // the session never expires, so the Session need not see further frames
 	NoReauth bool             // the client does not support re-authentication
 
@@ -88,6 +90,7 @@ func (c *Conn) admit() error {
 	}
 	c.pending, t.pending, t.reader = nil, nil, c
 	c.security.Auths.Successful.Add(1)
+	c.joinGroup()
 	return nil
 }
 
@@ -159,6 +162,7 @@ func (c *Conn) step(frame []byte) (Step, error) {
 	}
 	if step.Caller != nil {
 		c.req.Caller = *step.Caller
+		c.credential.group = step.Group
 	}
 	if step.Final {
 		c.session = nil
@@ -190,6 +194,7 @@ func (c *Conn) dispatch(frame []byte) error {
 	case step.Pass:
 		return c.handle(frame)
 	case step.Caller != nil:
+		c.joinGroup()
 		c.reauth.due.Store(0)
 		c.security.Reauths.Successful.Add(1)
 		c.security.ReauthLatency.Observe(time.Since(c.reauth.began))

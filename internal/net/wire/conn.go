@@ -72,6 +72,7 @@ type Conn struct {
 	served      atomic.Bool // a request other than ApiVersions has a response
 	readingLong atomic.Bool
 	reauth      reauth
+	credential  credential
 }
 
 // Software is the name and version that a client reports in ApiVersions.
@@ -121,6 +122,7 @@ func (c *Conn) serve() {
 	c.resetIfUnserved(cmp.Or(authErr, err))
 	c.cancel()
 	c.stream.Close()
+	c.leaveGroup()
 	c.endFrame()
 	c.in.release()
 	c.out.release()
@@ -166,7 +168,8 @@ const ErrStarting = UnavailableError("still starting up")
 // isDisconnect reports whether err is an ordinary end of a connection, which is not worth logging.
 func isDisconnect(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, context.Canceled) ||
-		errors.Is(err, ErrStarting) || err == errTakenOver || err == errAuthLogged || errors.Is(err, os.ErrDeadlineExceeded) || neterr.Broken(err)
+		errors.Is(err, ErrStarting) || err == errTakenOver || err == errAuthLogged || err == errCredentialEnded ||
+		errors.Is(err, os.ErrDeadlineExceeded) || neterr.Broken(err)
 }
 
 // touch records activity of the client.
@@ -224,6 +227,9 @@ func (c *Conn) handle(frame []byte) error {
 	r := &c.req
 	clientID, err := parseHeader(frame, r)
 	if err != nil {
+		return err
+	}
+	if err := c.credential.beginRequest(r.Key); err != nil {
 		return err
 	}
 	if c.client != string(clientID) {

@@ -33,6 +33,9 @@
 // which limits the time, number and bytes of unauthenticated connections. A Session that can expire also sees all later
 // frames. With TLS, file ranges are copied through memory, and TLS records are batched into larger writes.
 //
+// A connection is closed when its credential ends (package sessions). It then sends nothing more, except that it has 5 s
+// for its outstanding responses after a password's rollout time, or if its last request can itself remove a credential.
+//
 // # Limits
 //
 // The server limits the number of connections, connections per address, frame size, deferred responses per connection

@@ -320,6 +320,7 @@ func (s *Server) reap() {
 		for c := range s.mu.conns {
 			c.reap(now, stalled)
 			c.reapReauth(now)
+			c.reapCredential(now)
 		}
 		s.mu.Unlock()
 		evict(s.requests.victims(now), LimitRequestBytes, "is slow to send its request or waits in a fetch")

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/security/sessions"
 	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
@@ -24,6 +25,8 @@ type Identity struct {
 	Principal security.Principal
 	ByToken   bool      // authenticated with a delegation token
 	Expires   time.Time // when the credential expires; zero means never
+
+	Group *sessions.Group // ends the session with its credential; nil for OAUTHBEARER and GSSAPI
 }
 
 // A Failure is a failed authentication.

@@ -38,7 +38,8 @@ func (s *Server) plain(_ context.Context, message string, _ time.Time) outcome {
 		return reject("", "malformed message", fmt.Sprintf("Invalid SASL/PLAIN response: expected 3 tokens, got %d", len(parts)))
 	}
 	authorizationID, user, password := parts[0], parts[1], parts[2]
-	want, known := (*s.passwords.Load())[user]
+	current, group := s.openPlain(user)
+	want, known := current[user]
 	got := sha256.Sum256([]byte(password))
 	equal := subtle.ConstantTimeCompare(got[:], want[:]) == 1
 	const invalid = "Authentication failed: Invalid username or password"
@@ -54,5 +55,5 @@ func (s *Server) plain(_ context.Context, message string, _ time.Time) outcome {
 	case authorizationID != "" && authorizationID != user:
 		return rejectAuthorizationID(user)
 	}
-	return outcome{done: &Identity{Principal: security.User(user)}}
+	return outcome{done: &Identity{Principal: security.User(user), Group: group}}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/security/scram"
+	"github.com/gregor-kafka/gregor/internal/security/sessions"
 	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
@@ -30,6 +31,7 @@ const (
 type scramServer struct {
 	mechanism scram.Mechanism
 	users     Users
+	sessions  *sessions.Table
 	tokenKey  security.Secret
 	saltKey   security.Secret // derives the salts of unknown users and delegation tokens
 	nonce     func() string
@@ -45,7 +47,7 @@ type scramServer struct {
 }
 
 func newScramServer(m scram.Mechanism, o Options) *scramServer {
-	s := &scramServer{mechanism: m, users: o.Users, tokenKey: o.TokenKey, saltKey: security.Hide(rand.Text()), nonce: rand.Text, deriving: make(chan struct{}, 1)}
+	s := &scramServer{mechanism: m, users: o.Users, sessions: o.Sessions, tokenKey: o.TokenKey, saltKey: security.Hide(rand.Text()), nonce: rand.Text, deriving: make(chan struct{}, 1)}
 	s.mu.derived, s.mu.verified = map[string]scram.Credential{}, map[string]bool{}
 	return s
 }
@@ -58,6 +60,8 @@ type scramLogin struct {
 	byToken               bool
 	clientNonce, nonces   string
 	serverFirst           string
+	credential            scram.Credential // the one whose salt the client has received
+	group                 *sessions.Group
 }
 
 func (s *scramServer) first(_ context.Context, message string, now time.Time) outcome {
@@ -68,9 +72,9 @@ func (s *scramServer) first(_ context.Context, message string, now time.Time) ou
 	if l.authorizationID != "" && l.authorizationID != l.user {
 		return rejectAuthorizationID(l.user)
 	}
-	credential, _, _ := l.lookup(now) // an unknown user is rejected only in the final step
+	l.open(now) // an unknown user is rejected only in the final step
 	l.nonces = l.clientNonce + s.nonce()
-	l.serverFirst = fmt.Sprintf("r=%s,s=%s,i=%d", l.nonces, encode(credential.Salt), credential.Iterations)
+	l.serverFirst = fmt.Sprintf("r=%s,s=%s,i=%d", l.nonces, encode(l.credential.Salt), l.credential.Iterations)
 	return outcome{response: l.serverFirst, next: l.final}
 }
 
@@ -100,14 +104,15 @@ func (l *scramLogin) parseFirst(message string) (ok bool) {
 	return ok && consistsOf(l.clientNonce, isVisible)
 }
 
-// final verifies the client's proof. It looks up the user again, so that a client cannot keep using a deleted
-// credential by holding an exchange open.
+// final verifies the client's proof. A credential that was removed during the exchange is rejected. One that was replaced
+// is accepted, and the session then shares its rollout time, because the new one may be the same password with a new salt.
 func (l *scramLogin) final(_ context.Context, message string, now time.Time) outcome {
 	signed, proof, err := l.parseFinal(message)
 	if err != nil {
 		return reject(l.user, err.Error(), "")
 	}
-	credential, identity, err := l.lookup(now)
+	credential := l.credential
+	_, identity, err := l.lookup(now)
 	authMessage := []byte(l.bare + "," + l.serverFirst + "," + signed)
 	clientKey := l.mechanism.HMAC(credential.StoredKey, authMessage)
 	subtle.XORBytes(clientKey, clientKey, proof)
@@ -118,6 +123,10 @@ func (l *scramLogin) final(_ context.Context, message string, now time.Time) out
 	case !verified:
 		return reject(l.user, "wrong password", "")
 	}
+	if reason := l.group.Ended(); reason != "" {
+		return reject(l.user, string(reason), "")
+	}
+	identity.Group = l.group
 	return outcome{response: "v=" + encode(l.mechanism.HMAC(credential.ServerKey, authMessage)), done: identity}
 }
 

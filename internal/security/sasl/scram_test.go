@@ -131,7 +131,7 @@ func TestScramClients(t *testing.T) {
 		f(token(), "unknown user|")
 		f("username=user password=pencil tokenauth=true", "unknown delegation token|")
 		f("username=id password=typo tokenauth=true", "wrong password|")
-		wantEqual(t, *f(token()+"tokenauth=true", "User:owner"), Identity{"User:owner", true, u.tokens["id"]})
+		wantEqual(t, *f(token()+"tokenauth=true", "User:owner"), Identity{Principal: "User:owner", ByToken: true, Expires: u.tokens["id"]})
 		u.tokens["id"] = time.Now()
 		f(token()+"tokenauth=true", "expired delegation token|")
 		clear(u.tokens)

@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/security/sasl/kerberos"
 	"github.com/gregor-kafka/gregor/internal/security/sasl/oauth"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
+	"github.com/gregor-kafka/gregor/internal/security/sessions"
 	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
@@ -39,6 +40,8 @@ type Options struct {
 	Config   config.Channel // the listener's view of the configuration
 	Env      Env
 	Users    Users
+	Listener string
+	Sessions *sessions.Table // may be nil
 	Loopback bool            // the listener is reachable only from this host
 	TokenKey security.Secret // delegation.token.secret.key; if empty, delegation tokens are rejected
 }
@@ -47,6 +50,8 @@ type Options struct {
 type Server struct {
 	static     config.Channel
 	env        Env
+	listener   string
+	sessions   *sessions.Table
 	mechanisms []string
 	first      map[string]step // first step of each mechanism
 	sessionMax map[string]time.Duration
@@ -60,7 +65,7 @@ type Server struct {
 // NewServer validates the configuration, logs warnings about it and returns a Server. ctx applies only to this call.
 func NewServer(ctx context.Context, o Options) (*Server, error) {
 	o.Env.Java = o.Env.java()
-	s := &Server{static: o.Config.Static(), env: o.Env, first: map[string]step{}, sessionMax: map[string]time.Duration{}}
+	s := &Server{static: o.Config.Static(), env: o.Env, listener: o.Listener, sessions: o.Sessions, first: map[string]step{}, sessionMax: map[string]time.Duration{}}
 	for _, name := range s.static.List(mechanismsKey) {
 		if _, err := classesOf(name); err != nil {
 			return nil, fmt.Errorf("%s: %w", s.static.Name(mechanismsKey), err)
@@ -145,13 +150,17 @@ func (s *Server) Check(c config.Channel) error {
 	return err
 }
 
-// Reconfigure replaces the PLAIN users for future authentications. On error, nothing changes.
+// Reconfigure replaces the PLAIN users, and reports that to their sessions. On error, nothing changes. Calls must not
+// overlap.
 func (s *Server) Reconfigure(c config.Channel) error {
 	p, err := s.readEntries(c)
-	if err == nil {
-		s.passwords.Store(&p)
+	if err != nil {
+		return err
 	}
-	return err
+	if before := s.passwords.Swap(&p); before != nil {
+		s.reportPasswords(*before, p)
+	}
+	return nil
 }
 
 func (s *Server) readEntries(c config.Channel) (p passwords, err error) {

@@ -190,6 +190,7 @@ var pruneAll = Options{Prune: append(Sections(), Configs)}
 func TestApplyChangesOnlyDifferences(t *testing.T) {
 	withCluster(t, 3, true, func(f *fixture) {
 		f.apply(everything, Options{}, created)
+		f.apply(everything, pruneAll, matches)
 		f.apply(everything, Options{KeepPasswords: true, Prune: pruneAll.Prune}, matches)
 		f.apply(f.export(), pruneAll, matches)
 
@@ -199,7 +200,6 @@ func TestApplyChangesOnlyDifferences(t *testing.T) {
 ~ topic orders: replicas 2 -> 3
 ~ topic orders: partitions 2 -> 3
 ~ topic config orders: retention.ms 9223372036854775807 -> 9223372036854775806
-~ credential alice: SCRAM-SHA-512, password set again
 ~ quota user:alice client-id:*: producer_byte_rate 1024 -> 2048
 kept although not in the file: 2 credentials (see --prune)
 `)
@@ -323,8 +323,16 @@ func TestPasswordsAreRotated(t *testing.T) {
 		f.apply(fmt.Sprintf(file, "FIRST"), Options{KeepPasswords: true}, "+ credential a: SCRAM-SHA-256\n")
 		f.apply(fmt.Sprintf(file, "SECOND"), Options{KeepPasswords: true}, matches)
 		wantPassword("pencil")
-		f.apply(fmt.Sprintf(file, "SECOND"), Options{}, "~ credential a: SCRAM-SHA-256, password set again\n")
+		f.apply(fmt.Sprintf(file, "SECOND"), Options{}, "~ credential a: SCRAM-SHA-256, new password; the old connections are closed in 1 hour\n")
 		wantPassword("crayon")
+
+		// At startup, neither other iterations nor another mechanism brings the file's password back.
+		atStartup := Options{KeepChangedPasswords: true}
+		const kept = `warning: user "a" keeps its password, which differs from the file's; to set the file's, run gregor apply or gregor users add`
+		f.apply(fmt.Sprintf(file, "FIRST"), atStartup, matches+kept+"\n")
+		f.apply("users: {a: {passwordEnv: FIRST, iterations: 8192}}", atStartup, matches+kept+"\n")
+		wantPassword("crayon")
+		f.apply("users: {a: {passwordEnv: SECOND}}", atStartup, "+ credential a: SCRAM-SHA-512\n")
 	})
 }
 

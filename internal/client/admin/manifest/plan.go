@@ -15,6 +15,9 @@ type Options struct {
 	Prune         []Kind // delete what the file does not list; ignored for a section that the file lacks
 	KeepPasswords bool   // set a password only for a credential that is new or changes
 
+	// KeepChangedPasswords makes it only a warning if a user has another password than the file says.
+	KeepChangedPasswords bool
+
 	// KeepPartitions makes it only a warning if a topic has more partitions than the file says.
 	KeepPartitions bool
 }
@@ -59,12 +62,13 @@ type step struct {
 // A planner builds a plan. Its methods record the mistakes of the file, and return the other errors.
 type planner struct {
 	mistakes
-	client    *admin.Client
-	manifest  *File
-	options   Options
-	plan      *Plan
-	configs   []*admin.ConfigPlan
-	deletions []step // come last, so that a failure deletes nothing
+	client     *admin.Client
+	manifest   *File
+	options    Options
+	plan       *Plan
+	configs    []*admin.ConfigPlan
+	deletions  []step // come last, so that a failure deletes nothing
+	ownRemoval []step // removes the client's own credential; comes after them, because it ends the client's sessions
 }
 
 // NewPlan compares a cluster with a file, and has the cluster validate the changes. It reads only the sections that the
@@ -93,7 +97,7 @@ func NewPlan(ctx context.Context, client *admin.Client, f *File, o Options) (*Pl
 		}
 	}
 	p.plan.Forecast = client.ForecastDeletions(ctx, p.configs...)
-	p.plan.steps = append(p.plan.steps, p.deletions...)
+	p.plan.steps = slices.Concat(p.plan.steps, p.deletions, p.ownRemoval)
 	for _, s := range p.plan.steps {
 		p.plan.Changes = append(p.plan.Changes, s.changes...)
 	}

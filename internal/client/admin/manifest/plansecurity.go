@@ -23,30 +23,90 @@ func (p *planner) users(ctx context.Context) error {
 		iterations[credentialID{c.User, c.Mechanism}] = c.Iterations
 	}
 	for _, u := range p.manifest.users {
+		stored, err := p.storedPasswords(ctx, u, iterations)
+		if err != nil {
+			return err
+		}
+		kept := p.keepsChangedPassword(u, stored)
 		for _, m := range u.mechanisms {
-			id := credentialID{u.name, m.String()}
-			listed[id] = true
-			p.credential(u, m, iterations[id])
+			listed[credentialID{u.name, m.String()}] = true
+			if !kept {
+				p.credential(u, m, stored[m])
+			}
 		}
 	}
 	for _, c := range credentials {
 		m, known := scram.ParseMechanism(c.Mechanism)
 		if known && !listed[credentialID{c.User, c.Mechanism}] && p.prunes(Users) {
-			p.prune(Users, c.User, c.Mechanism, func(ctx context.Context) error {
-				_, err := p.client.RemoveUser(ctx, c.User, []scram.Mechanism{m})
-				return err
-			})
+			p.pruneCredential(ctx, c.User, m)
 		}
 	}
 	return nil
 }
 
-// credential plans one credential of a user. old is its iteration count in the cluster, or 0 if it does not exist.
-func (p *planner) credential(u userSpec, m scram.Mechanism, old int32) {
+func (p *planner) pruneCredential(ctx context.Context, user string, m scram.Mechanism) {
+	remove := func(ctx context.Context) error {
+		_, err := p.client.RemoveUser(ctx, user, []scram.Mechanism{m})
+		return err
+	}
+	if p.client.AuthenticatesAs(ctx, user, m) {
+		p.ownRemoval = []step{simpleStep(remove, &Change{Action: Delete, Kind: Users, Name: user, Detail: m.String()})}
+		return
+	}
+	p.prune(Users, user, m.String(), remove)
+}
+
+// storedPasswords returns the credentials that a user has in the cluster, compared with the file's password if that matters.
+func (p *planner) storedPasswords(ctx context.Context, u userSpec, iterations map[credentialID]int32) (map[scram.Mechanism]admin.StoredPassword, error) {
+	stored := map[scram.Mechanism]admin.StoredPassword{}
+	for _, m := range []scram.Mechanism{scram.SHA256, scram.SHA512} {
+		if n := iterations[credentialID{u.name, m.String()}]; n > 0 {
+			stored[m] = admin.StoredPassword{Iterations: n}
+		}
+	}
+	if len(stored) == 0 || !u.hasPassword || p.options.KeepPasswords {
+		return stored, nil
+	}
+	return p.client.ComparePassword(ctx, u.name, u.password)
+}
+
+// keepsChangedPassword reports whether the plan leaves all credentials of a user alone, and adds a warning if so. It must
+// not even add a mechanism, because that would make the file's password valid again.
+func (p *planner) keepsChangedPassword(u userSpec, stored map[scram.Mechanism]admin.StoredPassword) bool {
+	if !p.options.KeepChangedPasswords || !u.hasPassword || len(stored) == 0 {
+		return false
+	}
+	compared, matches := true, true
+	for m, s := range stored {
+		compared = compared && s.Compared
+		// A user may have another password for a mechanism that the file does not list, if it has all those of the file.
+		irrelevant := !slices.Contains(u.mechanisms, m) && hasAll(stored, u.mechanisms)
+		matches = matches && (s.Matches || irrelevant)
+	}
+	switch {
+	case matches:
+		return false
+	case compared:
+		p.plan.Warnings = append(p.plan.Warnings, fmt.Sprintf(
+			"user %q keeps its password, which differs from the file's; to set the file's, run gregor apply or gregor users add", u.name))
+	default:
+		p.plan.Warnings = append(p.plan.Warnings, fmt.Sprintf(
+			"user %q keeps its password, which this cluster does not let gregor compare with the file's", u.name))
+	}
+	return true
+}
+
+func hasAll(stored map[scram.Mechanism]admin.StoredPassword, mechanisms []scram.Mechanism) bool {
+	return !slices.ContainsFunc(mechanisms, func(m scram.Mechanism) bool { return stored[m].Iterations == 0 })
+}
+
+// credential plans one credential of a user. stored is zero if the cluster does not have it.
+func (p *planner) credential(u userSpec, m scram.Mechanism, stored admin.StoredPassword) {
+	old := stored.Iterations
 	iterations := cmp.Or(u.iterations, old, scram.IterationsMin)
 	change := &Change{Action: Alter, Kind: Users, Name: u.name, Detail: m.String()}
 	switch {
-	case old == iterations && (!u.hasPassword || p.options.KeepPasswords):
+	case old == iterations && (!u.hasPassword || p.options.KeepPasswords || stored.Matches):
 		return
 	case !u.hasPassword:
 		p.addf(u.line, "user %q needs passwordFile or passwordEnv, because the cluster has no %v credential with %d iterations for it", u.name, m, iterations)
@@ -55,8 +115,13 @@ func (p *planner) credential(u userSpec, m scram.Mechanism, old int32) {
 		change.Action = Create
 	case old != iterations:
 		change.Detail += fmt.Sprintf(", iterations %d -> %d", old, iterations)
-	default: // the Kafka protocol has no way to compare a password
+	case stored.Compared:
+		change.Detail += ", new password"
+	default: // Kafka's protocol has no way to compare a password
 		change.Detail += ", password set again"
+	}
+	if stored.Compared {
+		change.Detail += "; " + admin.RolloutText(stored.RolloutMs)
 	}
 	p.do(func(ctx context.Context) error {
 		_, err := p.client.SetPassword(ctx, u.name, u.password, []scram.Mechanism{m}, iterations)

@@ -58,9 +58,15 @@ func Users(list []admin.Credential) string {
 	return table("USER,MECHANISM,ITERATIONS", list, func(c admin.Credential) []any { return []any{c.User, c.Mechanism, c.Iterations} })
 }
 
-// SetCredentials returns one line per credential.
+// SetCredentials returns one line per credential, which says what happens to its sessions.
 func SetCredentials(list []admin.Credential) string {
-	return lines(list, func(c admin.Credential) string { return fmt.Sprintf("set %s of %q", c.Mechanism, c.User) })
+	return lines(list, func(c admin.Credential) string {
+		set := fmt.Sprintf("set %s of %q", c.Mechanism, c.User)
+		if effect := c.Effect(); effect != "" {
+			return set + "; " + effect
+		}
+		return set
+	})
 }
 
 // RemovedCredentials returns one line per credential.
