@@ -48,6 +48,8 @@ type Options struct {
 	Filesystem string // ext4 or xfs
 	DiskSize   int64
 	ExtraDisks int // of each node, with one log directory each
+
+	ExtraListener func(id int) string // an item of the key listeners; may be nil
 }
 
 // A Node is a broker and controller with its own disks.
@@ -90,6 +92,9 @@ func New(o Options) (Cluster, error) {
 
 		settings := append(o.Settings(i+1), fmt.Sprint("node.id=", n.ID), "log.dirs="+strings.Join(logDirs, ","))
 		listeners := "listeners=PLAINTEXT://" + n.Address
+		if o.ExtraListener != nil {
+			listeners += "," + o.ExtraListener(i+1)
+		}
 		if o.Java != nil || o.Nodes > 1 { // a single gregor node usually has no controller listener
 			listeners += ",CONTROLLER://" + address(i)
 			settings = append(settings, "process.roles=broker,controller", "controller.listener.names=CONTROLLER",

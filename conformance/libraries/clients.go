@@ -113,7 +113,8 @@ func (l library) client(role, name string, kinds ...string) client {
 }
 
 // A program is a process that runs the clients of one library. Its last argument has the brokers. It reads the commands
-// "ROLE NAME TOPIC,TOPIC", which starts a client, and "pause" and "resume", which apply to all its producers.
+// "ROLE NAME TOPIC,TOPIC", which starts a client, and "pause" and "resume", which apply to all its producers. If the variables
+// SCRAM_USER and SCRAM_PASSWORD are set, its clients authenticate with SCRAM-SHA-256.
 //
 // A producer takes a step every 300 ms, and its values are "NAME:SEQUENCE". The process prints these reports:
 //
@@ -132,8 +133,11 @@ type program struct {
 
 // startProgram starts the process of a library, and adds its reports to the history and to a file.
 func (r *run) startProgram(l library) error {
-	argv := append(l.command(r.options), strings.Join(r.cluster.Addresses(), ","))
+	argv := append(l.command(r.options), strings.Join(r.clientAddresses(), ","))
 	p := &program{library: l, process: exec.Command(argv[0], argv[1:]...), finished: make(chan struct{})}
+	if r.event.withScram {
+		p.process.Env = append(os.Environ(), "SCRAM_USER="+scramUser, "SCRAM_PASSWORD="+scramPassword)
+	}
 	var err error
 	if p.commands, err = p.process.StdinPipe(); err != nil {
 		return err

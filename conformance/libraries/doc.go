@@ -27,8 +27,9 @@
 // A cell fails if a library shows a kind of finding that it has never shown on Kafka in that event. Errors, resent
 // records and repeats hit whichever client has a request in flight, so for those any library counts.
 // conformance/libraries/kafka.txt records Kafka's findings, and a run with Kafka writes an extended list. In a repair,
-// an accepted hold, a restore, a promotion, and for an added partition or an idle group (resuming.go), no library may
-// notice anything. gregor runs with no flush key, so a power loss may take no record that has acks=all. Only
+// an accepted hold, a restore, a promotion, for an added partition or an idle group (resuming.go), and for the same
+// password (passwords.go), no library may notice anything.
+// gregor runs with no flush key, so a power loss may take no record that has acks=all. Only
 // unsynced-power-loss sets a key, so that the libraries meet a gap.
 //
 // # Results

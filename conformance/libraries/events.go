@@ -24,6 +24,7 @@ type event struct {
 
 	toFollower   bool   // node 3 leads none of the libraries' partitions
 	losesNothing bool   // gregor must keep every record, although Kafka does not
+	withScram    bool   // the libraries authenticate
 	onlyGregor   bool   // Kafka has no such event
 	control      string // the event of Kafka that this one is compared with, if it is another
 }
@@ -53,6 +54,9 @@ var events = []event{
 	{name: "undelete", happen: (*run).undelete, onlyGregor: true, control: "recreation"},
 	{name: "restore", happen: (*run).restore, onlyGregor: true, control: undisturbed},
 	{name: "promotion", happen: (*run).promoteMirror, onlyGregor: true, control: undisturbed},
+	{name: "same-password", happen: (*run).setSamePassword, onlyGregor: true, control: undisturbed, withScram: true, settings: scramSettings},
+	// A restart is the event in which Kafka closes the connections of running clients.
+	{name: "new-salt", happen: (*run).setNewSalt, onlyGregor: true, control: "restart", withScram: true, settings: scramSettings},
 
 	// Kafka's groups skip records in these events, so it is no control.
 	{name: "added-partition", happen: (*run).addPartition, onlyGregor: true, control: undisturbed},

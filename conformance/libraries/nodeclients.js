@@ -9,6 +9,9 @@ const { Kafka, logLevel, Partitioners } = require("kafkajs");
 
 const PARTITIONS = 3;
 const INTERVAL_MS = 300;
+const { SCRAM_USER: username, SCRAM_PASSWORD: password = "" } = process.env;
+/** @type {import("kafkajs").SASLOptions | undefined} */
+const sasl = username ? { mechanism: "scram-sha-256", username, password } : undefined;
 let paused = false;
 
 class Client {
@@ -22,7 +25,7 @@ class Client {
     this.name = name;
     this.topics = topics;
     this.sequence = 0;
-    this.kafka = new Kafka({ clientId: name, brokers: process.argv[2].split(","), logLevel: logLevel.NOTHING });
+    this.kafka = new Kafka({ clientId: name, brokers: process.argv[2].split(","), logLevel: logLevel.NOTHING, sasl });
   }
 
   /**

@@ -15,6 +15,8 @@ from typing import Any
 PARTITIONS = 3
 INTERVAL = 0.3
 RACK = "rack3"
+USER = os.environ.get("SCRAM_USER", "")
+PASSWORD = os.environ.get("SCRAM_PASSWORD", "")
 paused = threading.Event()
 
 
@@ -124,7 +126,11 @@ class Librdkafka(Client):
             "transact": {"transactional.id": self.name},
             "rack": {"client.rack": RACK},
         }  # read_committed is the default
-        return {"bootstrap.servers": self.brokers, "client.id": self.name} | by_role.get(self.role, {})
+        settings = {"bootstrap.servers": self.brokers, "client.id": self.name} | by_role.get(self.role, {})
+        if USER:
+            settings |= {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "SCRAM-SHA-256"}
+            settings |= {"sasl.username": USER, "sasl.password": PASSWORD}
+        return settings
 
     def open_producer(self) -> None:
         self.client = self.module.Producer(self.settings())
@@ -176,7 +182,11 @@ class KafkaPython(Client):
             "rack": member | {"client_rack": RACK},
             "committed": member | {"isolation_level": "read_committed"},
         }
-        return {"bootstrap_servers": self.brokers.split(","), "client_id": self.name} | by_role.get(self.role, {})
+        settings = {"bootstrap_servers": self.brokers.split(","), "client_id": self.name} | by_role.get(self.role, {})
+        if USER:
+            settings |= {"security_protocol": "SASL_PLAINTEXT", "sasl_mechanism": "SCRAM-SHA-256"}
+            settings |= {"sasl_plain_username": USER, "sasl_plain_password": PASSWORD}
+        return settings
 
     def open_producer(self) -> None:
         self.client = self.module.KafkaProducer(**self.settings())

@@ -28,26 +28,28 @@ const (
 type run struct {
 	options
 	result
-	dir     string
-	port    int                 // the first that no cluster of the cell uses
-	nodes   diskcluster.Cluster // of all clusters
-	cluster diskcluster.Cluster // the one that the clients use
-	topics  []string            // of the libraries
-	running []*program
-	history *history
-	stalled map[string]bool // clients that are not waited for again
-	earlier logs            // the logs before the event gave up records
+	dir       string
+	port      int                 // the first that no cluster of the cell uses
+	scramPort int                 // plus a node's ID
+	nodes     diskcluster.Cluster // of all clusters
+	cluster   diskcluster.Cluster // the one that the clients use
+	topics    []string            // of the libraries
+	running   []*program
+	history   *history
+	stalled   map[string]bool // clients that are not waited for again
+	earlier   logs            // the logs before the event gave up records
 }
 
 func runCell(o options, c cell, port int) result {
 	r := &run{
-		options: o,
-		result:  result{cell: c, findings: findings{}},
-		dir:     filepath.Join(o.logs, c.String()),
-		port:    port,
-		topics:  slices.Clone(allTopics),
-		history: newHistory(),
-		stalled: map[string]bool{},
+		options:   o,
+		result:    result{cell: c, findings: findings{}},
+		dir:       filepath.Join(o.logs, c.String()),
+		port:      port,
+		scramPort: port + 15,
+		topics:    slices.Clone(allTopics),
+		history:   newHistory(),
+		stalled:   map[string]bool{},
 	}
 	defer r.cleanUp()
 	steps := []struct {
@@ -110,6 +112,9 @@ func (r *run) startCluster(name string) error {
 	if r.broker == kafka {
 		o.Java = r.java
 	}
+	if r.event.withScram {
+		o.ExtraListener = func(id int) string { return "SASL_PLAINTEXT://" + r.scramAddress(id) }
+	}
 	r.port += 2 * o.Nodes
 	if err := os.MkdirAll(o.Dir, 0o755); err != nil {
 		return err
@@ -129,6 +134,11 @@ func (r *run) startCluster(name string) error {
 func (r *run) startLoad() error {
 	if err := r.startCluster("cluster"); err != nil {
 		return err
+	}
+	if r.event.withScram {
+		if err := r.setPassword(); err != nil {
+			return err
+		}
 	}
 	if err := errors.Join(r.startPrograms(), r.createTopics(), r.createInternalTopics(), r.awaitTopics(), r.awaitReplicas()); err != nil {
 		return err

@@ -30,6 +30,12 @@ public class Libraries {
         this.topics = List.of(topics.split(","));
         settings.put("bootstrap.servers", brokers);
         settings.put("client.id", name);
+        if (System.getenv("SCRAM_USER") != null) {
+            settings.put("security.protocol", "SASL_PLAINTEXT");
+            settings.put("sasl.mechanism", "SCRAM-SHA-256");
+            settings.put("sasl.jaas.config", "org.apache.kafka.common.security.scram.ScramLoginModule required "
+                + "username=%s password=%s;".formatted(System.getenv("SCRAM_USER"), System.getenv("SCRAM_PASSWORD")));
+        }
         switch (role) {
             case "transact" -> settings.put("transactional.id", name);
             case "rack" -> settings.put("client.rack", "rack3");

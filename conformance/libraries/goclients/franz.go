@@ -14,7 +14,7 @@ func (franzGo) produce(c *client) error {
 	if c.role == "transact" {
 		options = append(options, kgo.TransactionalID(c.name))
 	}
-	producer, err := kgo.NewClient(options...)
+	producer, err := kgo.NewClient(append(options, franzScram()...)...)
 	if err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func (franzGo) consume(c *client) error {
 	case "latest":
 		options = append(options, kgo.ConsumeStartOffset(kgo.NewOffset().AtEnd()), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
 	}
-	consumer, err := kgo.NewClient(options...)
+	consumer, err := kgo.NewClient(append(options, franzScram()...)...)
 	if err != nil {
 		return err
 	}

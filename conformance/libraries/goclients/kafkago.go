@@ -22,6 +22,9 @@ func (kafkaGo) produce(c *client) error {
 		RequiredAcks: kafka.RequireAll,
 		BatchSize:    1,
 	}
+	if user != "" {
+		writer.Transport = &kafka.Transport{SASL: kafkaGoScram()}
+	}
 	defer writer.Close()
 	return c.sendForever(func(partition int32, value string) error {
 		return writer.WriteMessages(context.Background(), kafka.Message{Value: []byte(value), WriterData: int(partition)})
@@ -32,6 +35,11 @@ func (kafkaGo) consume(c *client) error {
 	config := kafka.ReaderConfig{Brokers: c.brokers, GroupID: c.name, GroupTopics: c.topics}
 	if c.role == "latest" {
 		config.StartOffset = kafka.LastOffset
+	}
+	if user != "" {
+		dialer := *kafka.DefaultDialer
+		dialer.SASLMechanism = kafkaGoScram()
+		config.Dialer = &dialer
 	}
 	reader := kafka.NewReader(config)
 	defer reader.Close()

@@ -9,7 +9,7 @@ import (
 type saramaLibrary struct{}
 
 func (saramaLibrary) produce(c *client) error {
-	config := sarama.NewConfig()
+	config := newSaramaConfig()
 	config.ClientID = c.name
 	config.Producer.Return.Successes = true
 	config.Producer.Partitioner = sarama.NewManualPartitioner
@@ -37,7 +37,7 @@ func (saramaLibrary) produce(c *client) error {
 }
 
 func (saramaLibrary) consume(c *client) error {
-	config := sarama.NewConfig()
+	config := newSaramaConfig()
 	config.ClientID = c.name
 	config.Consumer.Offsets.Initial = sarama.OffsetOldest
 	switch c.role {
