@@ -77,6 +77,7 @@ func (c *Cluster) roles(roles string) []Option {
 	return []Option{
 		Set("process.roles=" + roles),
 		Set("controller.quorum.voters=" + strings.Join(c.voters, ",")), Set("controller.listener.names=CONTROLLER"),
+		Set("gregor.accept.open.controller=true"), // only the test can reach the cluster's network
 	}
 }
 
