@@ -19,9 +19,12 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/broker/channels"
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/security/certs"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
 	"github.com/gregor-kafka/gregor/internal/support/security"
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 const withAuthorizer = "authorizer.class.name=" + config.StandardAuthorizer
@@ -33,6 +36,26 @@ func TestPrincipalOfCertificate(t *testing.T) {
 			f.wantTranscript(f.dial(f.clientTLS(name)), want, &kmsg.DescribeLogDirsRequest{Version: 3})
 		}
 		f.wantTranscript(f.dial(nil), "closed", versions)
+	})
+}
+
+// A new cluster has no names that could change, and neither has it at its next startup.
+func TestAmbiguousRuleStopsAnEarlierCluster(t *testing.T) {
+	const ambiguous, rewritten = "ssl.principal.mapping.rules=RULE:CN=(.*?)/$1/", "ssl.principal.mapping.rules=RULE:^(?:CN=(.*?))$/$1/"
+	runSecured(t, func(f *securedCluster) {
+		for range 2 {
+			f.start("SSL", "ssl.client.auth=required", ambiguous)
+			f.Stop(1)
+		}
+
+		b := f.start("SSL", "ssl.client.auth=required")
+		earlier := controller.Registration{ID: 2, IncarnationID: uuid.New(), Features: metadata.BrokerFeatures(), Endpoints: []metadata.BrokerEndpoint{b.listeners[0].Endpoint}, LogDirs: []uuid.UUID{uuid.New()}}
+		_, err := b.controller.RegisterBroker(f.Context(), earlier)
+		f.Must(err)
+		f.Stop(1)
+		_, err = f.tryStart(1, "SSL", "ssl.client.auth=required", ambiguous, "gregor.take.over.as.only.voter=true")
+		f.wantText("true", strings.Contains(fmt.Sprint(err), "Write `RULE:^(?:CN=(.*?))$/$1/`"))
+		f.start("SSL", "ssl.client.auth=required", rewritten, "gregor.take.over.as.only.voter=true")
 	})
 }
 

@@ -52,6 +52,7 @@ func Check(c *config.Broker, report *config.Report) {
 			report.AddError(err)
 		}
 	}
+	report.AddError(secured.AmbiguousRule()) // only a new cluster would start with it
 	report.AddError(started.Stop(context.Background()))
 	if c.Mode().Clustered() {
 		_, err := member.QuorumTuning(c)

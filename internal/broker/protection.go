@@ -1,11 +1,13 @@
 package broker
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/gregor-kafka/gregor/internal/broker/channels"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/accessstate"
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 )
@@ -39,10 +41,17 @@ func (b *Broker) watchProtection(c *config.Broker, isCurrent func(*metadata.Imag
 }
 
 func (b *Broker) checkProtection(c *config.Broker, img *metadata.Image, node int32) error {
-	if b.isReadOnly() { // it derives its protection from the stored metadata, which is not the image that it serves
-		return nil
+	var err error
+	// The ACLs of an earlier cluster have the names that its mapping rules gave. A dedicated controller cannot tell whether
+	// it is part of one, because the brokers may have been upgraded first.
+	if accessstate.HasEarlierBroker(img) || !c.IsBroker() {
+		err = b.channels.AmbiguousRule()
 	}
-	if err := channels.CheckProtection(c, img, node); err != nil {
+	// A read-only broker derives its protection from the stored metadata, which is not the image that it serves.
+	if !b.isReadOnly() {
+		err = errors.Join(err, channels.CheckProtection(c, img, node))
+	}
+	if err != nil {
 		return fmt.Errorf("%w: %w", ownership.ErrRejected, err)
 	}
 	return nil

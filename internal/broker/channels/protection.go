@@ -68,3 +68,13 @@ func anonymousGains(c *config.Broker, img *metadata.Image) bool {
 	}
 	return c.Bool("allow.everyone.if.no.acl.found") || accessstate.AllowsAnyUser(img)
 }
+
+// AmbiguousRule returns the first mapping rule of a listener that can give other names than in earlier releases, or nil.
+func (cs *Set) AmbiguousRule() error {
+	for _, ch := range cs.list {
+		if stores := ch.TLS.Load(); stores != nil && stores.AmbiguousRule() != nil {
+			return fmt.Errorf("listener %s: %w", ch.Name, stores.AmbiguousRule())
+		}
+	}
+	return nil
+}

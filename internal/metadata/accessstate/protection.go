@@ -58,6 +58,11 @@ func allEndpoints(b *metadata.Broker, isOfKind func(security.Protocol) bool) boo
 	return len(b.Endpoints) > 0 && !slices.ContainsFunc(b.Endpoints, isOther)
 }
 
+// HasEarlierBroker reports whether a broker last ran Kafka or a release up to 0.6, or was registered by a restore.
+func HasEarlierBroker(img *metadata.Image) bool {
+	return slices.ContainsFunc(img.Brokers(), func(b *metadata.Broker) bool { return !Of(b).Has(Announced) })
+}
+
 // WithoutAuthorizer returns the running brokers that would have to stop if the cluster had ACLs.
 func WithoutAuthorizer(img *metadata.Image) (ids []int32) {
 	for _, b := range img.Brokers() {

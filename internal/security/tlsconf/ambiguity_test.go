@@ -153,20 +153,19 @@ func FuzzAgreement(f *testing.F) {
 	})
 }
 
-func TestListenerRejectsAmbiguousRule(t *testing.T) {
+func TestListenerFindsAmbiguousRule(t *testing.T) {
 	ca, _ := twoCAs()
 	const ambiguous, rewritten = "ssl.principal.mapping.rules=RULE:CN=(.*?),OU=(.*?)/$1/L", "`RULE:^(?:CN=(.*?),OU=(.*?))$/$1/L`"
 	stores := keys(ca, "b") + "\n" + trust(ca)
 	for _, mode := range []string{"required", "requested"} {
-		_, err := load(Options{}, stores, ambiguous, "ssl.client.auth="+mode)
-		contains(t, err, rewritten)
+		contains(t, must(load(Options{}, stores, ambiguous, "ssl.client.auth="+mode)).AmbiguousRule(), rewritten)
 	}
 	running := must(load(Options{}, stores, "ssl.client.auth=required"))
 	changed := listener(stores, "ssl.client.auth=required", "listener.name.in."+ambiguous)
 	_, err := running.Reload(changed)
 	contains(t, err, "as before")
-	_, err = running.Replace(changed)
-	contains(t, err, rewritten)
+	contains(t, must(running.Replace(changed)).AmbiguousRule(), rewritten)
+	contains(t, must(load(Options{}, stores, ambiguous)).AmbiguousRule(), ok)
 	if warnings := must(load(Options{}, stores, ambiguous)).Warnings(); len(warnings) != 1 || !strings.Contains(warnings[0], rewritten) {
 		t.Errorf("got %q without client certificates, want one warning", warnings)
 	}

@@ -40,6 +40,8 @@ type Context struct {
 	notAfter  time.Time
 	lastCA    *x509.Certificate // see LastCA
 	warnings  []string
+
+	ambiguousRule error // see AmbiguousRule
 }
 
 // Load reads the keystore and truststore and validates the settings.

@@ -129,21 +129,25 @@ func (c *Context) setRules() (err error) {
 	return nil
 }
 
-// checkRules rejects an ambiguous rule. If the listener sees no client certificates, the rule names no user and only gets a warning.
+// checkRules warns of an ambiguous rule; see AmbiguousRule.
 func (c *Context) checkRules() error {
 	if c.options.ClientOnly {
 		return nil
 	}
-	err := c.rules.checkUnambiguous()
-	if err == nil {
-		return nil
+	if err := c.rules.checkUnambiguous(); err != nil {
+		c.ambiguousRule = fmt.Errorf("%s: %w", c.options.Config.Name(rulesKey), err)
+		c.warn("%v", c.ambiguousRule)
 	}
-	err = fmt.Errorf("%s: %w", c.options.Config.Name(rulesKey), err)
+	return nil
+}
+
+// AmbiguousRule describes a mapping rule that can give a client another name than it had with Kafka 4.4 or an earlier
+// release. It returns nil if there is none, or if the listener sees no client certificates.
+func (c *Context) AmbiguousRule() error {
 	if c.server.ClientAuth == tls.NoClientCert {
-		c.warn("%v", err)
 		return nil
 	}
-	return err
+	return c.ambiguousRule
 }
 
 func (c *Context) setClientAuth() error {
