@@ -45,7 +45,7 @@ func withSessions(t *testing.T, test func(*sessionFixture)) {
 		c.Configure([]string{
 			"process.roles=broker,controller", "controller.listener.names=C", "controller.quorum.voters=1@n1:9093,2@n2:9093,3@n3:9093",
 			"listeners=PLAINTEXT://n{id}:9092,C://n{id}:9093,S://n{id}:9094",
-			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,C:PLAINTEXT,S:SASL_PLAINTEXT",
+			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,C:PLAINTEXT,S:SASL_PLAINTEXT", "gregor.accept.open.controller=true",
 			"sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512,PLAIN", "delegation.token.secret.key=key",
 			jaasKey + "=" + plainUsers(`user_a="1" user_b="2" user_c="3"`),
 			"gregor.sasl.password.rollout.ms=" + strconv.FormatInt(rollout.Milliseconds(), 10),
@@ -297,6 +297,7 @@ func TestIsolatedNodeEndsSessionsWhenItReturns(t *testing.T) {
 		old := f.login(withPassword("alice", "pencil"))
 		f.Partition(3)
 		time.Sleep(30 * time.Second)
+		f.operator = f.Operator(1) // the earlier one may still send its requests to node 3
 		f.remove("alice", bothMechanisms...)
 		f.setPassword("alice", "pencil")
 		f.Network.Heal()
