@@ -47,8 +47,8 @@ func TestMain(m *testing.M) {
 			os.Setenv("TMPDIR", "/private/tmp") // the default is too long for the path of gregor.sock
 		}
 	}
-	// The manual uses the links for topics and offsets, and a daemon runs under the name kafka-server-start.
-	testscript.Main(m, map[string]func(){"gregor": main, "kafka-topics.sh": main, "kafka-get-offsets": main, "kafka-server-start": main})
+	// The scripts use the links for topics, configs and offsets, and a daemon runs under the name kafka-server-start.
+	testscript.Main(m, map[string]func(){"gregor": main, "kafka-topics.sh": main, "kafka-configs.sh": main, "kafka-get-offsets": main, "kafka-server-start": main})
 }
 
 // Each script gets its own broker, whose address is in GREGOR_BROKER. FREE is an unused address, for a broker that the

@@ -83,4 +83,3 @@ func aclsBindNobody(img *metadata.Image) bool {
 	}
 	return true
 }
-
