@@ -25,7 +25,7 @@ func TestRecoverIsAuthorized(t *testing.T) {
 		const acls = " authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer super.users=User:ANONYMOUS"
 		c.StartWith(harness.RecoveryController+acls, 4, 5, 6)
 		c.StartWith(harness.RecoveryBroker+acls+" listeners=PLAINTEXT://n1:9092,SASL_PLAINTEXT://n1:9094,OUT://n1:9095 sasl.enabled.mechanisms=SCRAM-SHA-256"+
-			" listener.security.protocol.map=PLAINTEXT:PLAINTEXT,C:PLAINTEXT,OUT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT", 1)
+			" listener.security.protocol.map=PLAINTEXT:PLAINTEXT,C:PLAINTEXT,OUT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT gregor.accept.open.controller=true", 1)
 		operator := c.Operator(1)
 		for user, operation := range map[string]string{"alice": "alter", "bob": "describe"} {
 			_, err := operator.SetPassword(c.Context(), user, security.Hide("secret"), []scram.Mechanism{scram.SHA256}, 4096)
