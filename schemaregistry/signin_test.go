@@ -48,7 +48,7 @@ func TestNoCredentialsOverPlainHTTP(t *testing.T) {
 		wantRejected(alice, "gregor.registry.tls=true")
 
 		n.users = nil
-		n.start()
+		n.start("gregor.accept.open.access=true")
 		alice.Must("GET /subjects", "") // a cluster without users ignores the header
 	})
 }
