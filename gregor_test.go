@@ -150,7 +150,7 @@ func TestDirectoryInUse(t *testing.T) {
 	dir := t.TempDir()
 	b := start(t, dir)
 	socket := filepath.Join(dir, "gregor.sock")
-	before, _ := os.Lstat(socket) // nil where the path is too long for a socket
+	before, _ := os.Lstat(socket)                               // nil where the path is too long for a socket
 	for _, fsys := range []vfs.FS{nil, readOnlyFS{vfs.OS, t}} { // only a broker on the host's file system has a socket
 		_, err := gregor.Start(testContext(t), gregor.Options{DataDir: dir, Listen: "127.0.0.1:0", FS: fsys})
 		if err == nil || !strings.Contains(err.Error(), dir) || !strings.Contains(err.Error(), "in use") {
