@@ -293,7 +293,8 @@ func TestSummaryOfRewrittenSegmentIsIgnored(t *testing.T) {
 	old := contentsOf(t, h.mem, checkpoint.TxnSummaries)
 	end := h.l.Offsets().End
 	must(t, h.l.TruncateTo(end-1))
-	if slices.Contains(names(t, h.mem), checkpoint.TxnSummaries) {
+	h.l.background.Wait() // it lists the remaining segments again
+	if slices.Contains(names(t, h.mem), checkpoint.TxnSummaries) && slices.Equal(contentsOf(t, h.mem, checkpoint.TxnSummaries), old) {
 		t.Error("the truncation has kept the summaries")
 	}
 	h.end(2, false)
