@@ -3,6 +3,7 @@ package share
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/security/acl"
@@ -40,7 +41,7 @@ func TestFetchSkipsIdlePartitions(t *testing.T) {
 		f("nothing", `0 "" <nil>`)
 		sleep(lockDuration)
 		f("an expired lock", `1 "0-0#2" <nil>`)
-		caller.err, fetch.Access = errors.New("denied"), acl.New(acl.Options{}).Basis(&security.Caller{})
+		caller.err, fetch.Access = errors.New("denied"), acl.New(acl.Options{Logger: slog.New(slog.DiscardHandler)}).Basis(&security.Caller{})
 		f("other ACLs", `1 "" denied`)
 	})
 }

@@ -505,7 +505,7 @@ func TestRollbackIsRememberedWithoutLeader(t *testing.T) {
 // The leader applies the ACLs of the client, not those of the broker that forwards the write.
 func TestForwardedWriteKeepsItsPrincipal(t *testing.T) {
 	const settings = "listeners=PLAINTEXT://n{id}:9092,C://n{id}:9093,USERS://n{id}:9094 listener.security.protocol.map=PLAINTEXT:PLAINTEXT,C:PLAINTEXT,USERS:SASL_PLAINTEXT " +
-		"sasl.enabled.mechanisms=PLAIN authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer super.users=User:ANONYMOUS " +
+		"gregor.accept.open.controller=true sasl.enabled.mechanisms=PLAIN authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer super.users=User:ANONYMOUS " +
 		`listener.name.users.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule/**/required/**/user_alice="secret";`
 	withRegistry(t, settings, func(c *harness.RegistryCluster) {
 		bindings, err := admin.ParseBindings("alice", "write", "topic:orders")
@@ -514,9 +514,10 @@ func TestForwardedWriteKeepsItsPrincipal(t *testing.T) {
 		c.Must(c.Operator(1).AddACL(c.Context(), bindings[0]))
 		time.Sleep(time.Second)
 		leader, second, _ := roles(c, 1)
-		alice := c.Registry(second).With("Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte("alice:secret")))
+		viaHTTPS := func(node int) registrytest.Client { return c.Registry(node).With("X-Forwarded-Proto", "https") }
+		alice := viaHTTPS(second).With("Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte("alice:secret")))
 		alice.WantID("orders-value", registrytest.Numbered(1), 1)
-		c.Registry(leader).WantError("GET /schemas/ids/1", "", 40101)
+		viaHTTPS(leader).WantError("GET /schemas/ids/1", "", 40101)
 
 		reference := `"references":[{"name":"X","subject":"payments-value","version":1}]`
 		alice.WantError("POST /subjects/orders-key/versions", registrytest.Numbered(2, reference), 40301, "payments-value")
