@@ -59,6 +59,30 @@ func TestAmbiguousRuleStopsAnEarlierCluster(t *testing.T) {
 	})
 }
 
+// A second listener that needs no login, or a super user without one, does not make a lost line harmless.
+func TestLostKeyOfAListener(t *testing.T) {
+	const certificates, rules = "listener.name.l.ssl.client.auth=required", "ssl.principal.mapping.rules=RULE:^CN=(.*)$/$1/"
+	runSecured(t, func(f *securedCluster) {
+		restart := func(lost string, set ...string) {
+			t.Helper()
+			set = append(set, "listeners=L://n1:9092,OPEN://n1:9094", withAuthorizer, "super.users=User:ANONYMOUS")
+			_, err := f.tryStart(1, "SSL,OPEN:PLAINTEXT", set...)
+			if err == nil {
+				f.Stop(1)
+			}
+			if (err == nil) != (lost == "") || err != nil && !strings.Contains(err.Error(), "listener L had "+lost) {
+				t.Errorf("%v: got %v, want the lost key %q", set, err, lost)
+			}
+		}
+		restart("", certificates, rules)
+		restart("ssl.client.auth", rules)
+		restart("ssl.principal.mapping.rules", certificates)
+		restart("", "ssl.client.auth=required", "ssl.principal.mapping.rules=DEFAULT")
+		restart("", "ssl.client.auth=none")
+		restart("")
+	})
+}
+
 func TestRecordsThroughTLS(t *testing.T) {
 	runSecured(t, func(f *securedCluster) {
 		f.start("SASL_SSL", "connections.max.reauth.ms=5000")

@@ -40,7 +40,7 @@ func (b *Broker) register(ctx context.Context, c *config.Broker) error {
 	r.Features = append(r.Features, b.registry.Features()...)
 	r.Features = append(r.Features, controller.AnnounceHeapLimit(b.env.Memory())...)
 	r.Features = append(r.Features, mirrorstate.Announce())
-	r.Features = append(r.Features, channels.Protection(c).Announce())
+	r.Features = append(r.Features, channels.Announcements(c)...)
 	r.Features = append(r.Features, undeletestate.Announce(b.gracePeriod(c))...)
 	if b.timings.DetectsSilence {
 		r.Features = append(r.Features, liveness.Announce(b.timings.HeartbeatInterval))

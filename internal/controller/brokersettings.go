@@ -58,7 +58,7 @@ func announcement(key string, value int) metadata.BrokerFeature {
 
 // announced returns a broker's value of a key, or 0 for a broker that announces none, such as one of Apache Kafka.
 func announced(b *metadata.Broker, key string) int {
-	return featureLevel(b, extension.SettingFeaturePrefix+key)
+	return b.FeatureLevel(extension.SettingFeaturePrefix + key)
 }
 
 // hasMinISR reports whether a broker's static min.insync.replicas is known to be value.
@@ -67,7 +67,7 @@ func hasMinISR(b *metadata.Broker, value int) bool { return announced(b, minISRK
 // highestChosen returns the highest value of a key in the files of the registered brokers, or 0 if none sets it.
 func highestChosen(img *metadata.Image, key string) (highest int) {
 	for _, b := range img.Brokers() {
-		highest = max(highest, featureLevel(b, extension.ChosenFeaturePrefix+key))
+		highest = max(highest, b.FeatureLevel(extension.ChosenFeaturePrefix+key))
 	}
 	return highest
 }
@@ -93,15 +93,4 @@ func knowsFiles(img *metadata.Image) bool {
 	unfenced := slices.DeleteFunc(img.Brokers(), func(b *metadata.Broker) bool { return b.Fenced })
 	isUnknown := func(b *metadata.Broker) bool { return announced(b, minISRKey) == 0 }
 	return len(unfenced) > 0 && !slices.ContainsFunc(unfenced, isUnknown)
-}
-
-// featureLevel returns the highest level that a broker supports, or 0. The broker may be nil.
-func featureLevel(b *metadata.Broker, name string) int {
-	if b == nil {
-		return 0
-	}
-	if i := slices.IndexFunc(b.Features, func(f metadata.BrokerFeature) bool { return f.Name == name }); i >= 0 {
-		return int(b.Features[i].MaxSupportedVersion)
-	}
-	return 0
 }

@@ -68,7 +68,7 @@ func (c *capacity) admit(name string, records []metadata.Record) error {
 	}
 	exempt := topic.IsBrokerState(name) || name == topic.Schemas
 	for _, broker := range slices.Sorted(maps.Keys(added)) {
-		heap := int64(featureLevel(c.img.Broker(broker), extension.HeapLimitFeature)) << 20
+		heap := int64(c.img.Broker(broker).FeatureLevel(extension.HeapLimitFeature)) << 20
 		replicas := c.replicas[broker] + added[broker]
 		needed := StateBytes(c.img, broker) + ReplicaBytes*int64(replicas) + PartitionBytes*int64(partitions)
 		// heap is 0 for a broker that has announced no limit.

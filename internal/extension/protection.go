@@ -1,10 +1,17 @@
 package extension
 
-// ProtectionFeature says how a broker protects its records.
-const ProtectionFeature = "gregor.protection"
+// The features that say how a broker protects its records.
+const (
+	ProtectionFeature      = "gregor.protection"
+	GuardKeysFeaturePrefix = "gregor.protection." // a listener's name follows
+)
 
 var _ = declare(Entry{
 	Kind: Feature, In: "BrokerRegistration", Name: ProtectionFeature,
 	Codec:   "the highest level is a sum: 1 always, 2 with an authorizer, 4 if every listener needs a login, 8 with `gregor.accept.open.access`",
 	Purpose: "a node does not start with less protection than its records have had",
+}, Entry{
+	Kind: Feature, In: "BrokerRegistration", Name: GuardKeysFeaturePrefix + "LISTENER",
+	Codec:   "the highest level has a bit for each key that restricts or names the listener's clients; absent if none does",
+	Purpose: "a node does not start if such a key has been lost",
 })

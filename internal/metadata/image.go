@@ -126,6 +126,17 @@ type Broker struct {
 	migratingZk          bool
 }
 
+// FeatureLevel returns the highest level of a feature in the registration, or 0 if it has none or b is nil.
+func (b *Broker) FeatureLevel(name string) int {
+	if b == nil {
+		return 0
+	}
+	if i := slices.IndexFunc(b.Features, func(f BrokerFeature) bool { return f.Name == name }); i >= 0 {
+		return int(b.Features[i].MaxSupportedVersion)
+	}
+	return 0
+}
+
 // Serves reports whether a replica's log directory is online according to the broker's registration (KIP-858; Kafka's
 // DirectoryId). A directory that is not assigned yet counts as online. So does any directory that is not marked as lost
 // if the broker has registered none.

@@ -13,8 +13,8 @@ import (
 // AcceptOpenAccessKey is the key with which an operator asks for less protection than the records have had.
 const AcceptOpenAccessKey = "gregor.accept.open.access"
 
-// Protection returns how a configuration protects the node's records.
-func Protection(c *config.Broker) (p accessstate.Protection) {
+// protectionOf returns how a configuration protects the node's records.
+func protectionOf(c *config.Broker) (p accessstate.Protection) {
 	if c.String("authorizer.class.name") != "" {
 		p |= accessstate.Authorizer
 	}
@@ -45,10 +45,13 @@ func CheckProtection(c *config.Broker, img *metadata.Image, node int32) error {
 		return nil
 	}
 	const meant = " If that is meant, set " + AcceptOpenAccessKey + "=true; see docs/security.md#restarts"
-	hasAuthorizer := Protection(c).Has(accessstate.Authorizer)
+	hasAuthorizer := protectionOf(c).Has(accessstate.Authorizer)
 	if reason := accessstate.NeedsAuthorizer(img, node); reason != "" && !hasAuthorizer {
 		return fmt.Errorf("no authorizer is configured, but %s, so clients could read records that are closed to them. "+
 			"Start with the cluster's configuration, or set authorizer.class.name=%s and super.users."+meant, reason, config.StandardAuthorizer)
+	}
+	if err := checkGuardKeys(c, img.Broker(node)); err != nil {
+		return err
 	}
 	open := openClientListeners(c)
 	if open == nil || hasAuthorizer && !anonymousGains(c, img) {

@@ -15,7 +15,8 @@ func NeedsAuthorizer(img *metadata.Image, node int32) string {
 		return "the metadata has ACLs"
 	case Of(img.Broker(node)).Has(Authorizer):
 		return "this node had one at its last startup"
-	case allOthersHave(img, node, Authorizer):
+	case allOthersHave(img, node, Authorizer) && allOthersHave(img, node, Login):
+		// Brokers that still accept User:ANONYMOUS may be in the first rolling restart that secures the cluster.
 		return "all other brokers have one"
 	}
 	return ""

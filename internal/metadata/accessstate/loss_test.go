@@ -9,6 +9,27 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
+func TestNewBrokerIsComparedWithAllOthers(t *testing.T) {
+	f := func(others []Protection, authorizer, login bool) {
+		t.Helper()
+		var records []metadata.Record
+		for i, p := range others {
+			records = append(records, &metadata.RegisterBrokerRecord{BrokerID: int32(i), BrokerEpoch: 1, Features: []metadata.BrokerFeature{p.Announce()}})
+		}
+		img, _, err := metadata.NewImage("").Apply(records, 1, 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if a, l := NeedsAuthorizer(img, 9), NeedsLogin(img, 9); (a != "") != authorizer || (l != "") != login {
+			t.Errorf("%v: the reasons are %q and %q", others, a, l)
+		}
+	}
+	f(nil, false, false)
+	f([]Protection{Authorizer | Login, Authorizer | Login}, true, true)
+	f([]Protection{Authorizer | Login, Login}, false, true)
+	f([]Protection{Authorizer | Login, Authorizer}, false, false)
+}
+
 // Kafka's brokers announce nothing, so only their listeners and the ACLs show what was protected.
 func TestDirectoryOfKafka(t *testing.T) {
 	f := func(name string, protocols []security.Protocol, principal string, authorizer, login bool) {

@@ -40,15 +40,26 @@ func Of(b *metadata.Broker) Protection {
 	if b == nil {
 		return 0
 	}
-	for _, f := range b.Features {
-		if f.Name == extension.ProtectionFeature {
-			return Protection(f.MaxSupportedVersion)
-		}
+	if level := b.FeatureLevel(extension.ProtectionFeature); level != 0 {
+		return Protection(level)
 	}
 	if allEndpoints(b, security.Protocol.SASL) {
 		return Login
 	}
 	return 0
+}
+
+// GuardKeys has a bit for each key that restricts or names the clients of one listener. The broker defines the bits.
+type GuardKeys int16
+
+// Announce returns the feature for a broker's registration.
+func (k GuardKeys) Announce(listener string) metadata.BrokerFeature {
+	return metadata.BrokerFeature{Name: extension.GuardKeysFeaturePrefix + listener, MaxSupportedVersion: int16(k)}
+}
+
+// GuardKeysOf returns what a registration, which may be nil, has announced for a listener.
+func GuardKeysOf(b *metadata.Broker, listener string) GuardKeys {
+	return GuardKeys(b.FeatureLevel(extension.GuardKeysFeaturePrefix + listener))
 }
 
 // allEndpoints reports whether a broker has endpoints, and all of their protocols are of one kind. A broker that a restore

@@ -73,8 +73,8 @@ func TestNoRestartWithoutTheAuthorizer(t *testing.T) {
 func TestNewNodeNeedsTheAuthorizer(t *testing.T) {
 	withNodes(t, func(c *harness.TestCluster) {
 		c.StartWith(harness.ThreeVoters+enforcing, 1, 2, 3)
-		wantRejectedStartup(c, 4, harness.ThreeVoters+harness.BrokerOnly, "all other brokers have one")
 		c.WantCode("a new ACL", denySalaries(c, 1), nil)
+		wantRejectedStartup(c, 4, harness.ThreeVoters+harness.BrokerOnly, "the metadata has ACLs")
 		c.LoseDisks(3)
 		wantRejectedStartup(c, 3, harness.ThreeVoters, "the metadata has ACLs")
 	})
@@ -110,8 +110,8 @@ func TestRollingChangeOfTheAuthorizer(t *testing.T) {
 		roll("", 1, 2, 3)
 
 		roll(enforcing, 1)
-		roll("", 2) // a restart that is not part of the change
 		roll(enforcing, 2)
+		roll("", 3) // a restart that is not part of the change
 		c.WantCode("an ACL that broker 3 would ignore", denySalaries(c, 1), kerr.SecurityDisabled)
 		time.Sleep(time.Minute)
 		c.Want("live brokers", c.LiveBrokers(1), 3)
