@@ -102,6 +102,7 @@ func Load(in config.Input, environment []string, clusterID string) (*Result, err
 	t.configureBitnamiTLS(own)
 	t.findJAASFile(own)
 	t.configureBitnamiSASL(own)
+	t.confineOpenController()
 	t.rejectCommands(own)
 	t.checkConsistency()
 	t.chooseDataDir()

@@ -136,7 +136,6 @@ func (t *translation) defaultListeners() {
 		t.setDefault("inter.broker.listener.name", "INTERNAL", "")
 	}
 	t.defaultController()
-	t.confineOpenController()
 }
 
 // replaceAdvertisedHost turns the keys that Kafka 3.0 removed in favor of advertised.listeners into that key. Compose

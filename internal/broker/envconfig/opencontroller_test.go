@@ -20,6 +20,8 @@ func TestOpenControllerOfSingleContainer(t *testing.T) {
 		}
 	}
 	f(scene{env: base + "SASL_PLAINTEXT" + alone}, "CLIENT://:9092,CONTROLLER://127.0.0.1:9093")
+	f(scene{env: base + "SSL" + alone + " | KAFKA_SSL_CLIENT_AUTH=required"}, "CLIENT://:9092,CONTROLLER://127.0.0.1:9093")
+	f(scene{env: base + "SSL" + alone}, listeners)
 	f(scene{env: base + "PLAINTEXT" + alone}, listeners)
 	f(scene{env: base + "SASL_PLAINTEXT" + alone + ",2@other:9093"}, listeners)
 	f(scene{env: base + "SASL_PLAINTEXT" + alone + " | KAFKA_GREGOR_ACCEPT_OPEN_CONTROLLER=true"}, listeners)
