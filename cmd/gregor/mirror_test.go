@@ -229,7 +229,8 @@ func TestMirrorKeepsSecretsOnTheBrokers(t *testing.T) {
 	mustRun(t, "", "topics create orders --command-config old.properties -b "+source.Addr())
 	expect(t, create, 1, "not an absolute path inside a directory of gregor.mirror.secrets.dirs")
 	enter(secrets)
-	got := runCommand(t.Context(), false, "", strings.Fields(create+" -o json")...)
+	expect(t, create, 1, "could read topic orders without a login")
+	got := runCommand(t.Context(), false, "", strings.Fields(create+" --allow-wider-access -o json")...)
 	if got.code != 0 || !strings.Contains(got.stderr, "every broker needs") || strings.Contains(got.stdout+got.stderr, password) {
 		t.Fatalf("got %+v", got)
 	}

@@ -20,7 +20,10 @@ func (m *Manager) accessOptions(name string, cluster *source.Cluster) access.Opt
 		img, _, _ := m.current()
 		return img
 	}
-	return access.Options{Name: name, Source: cluster, Image: image, Authorizer: m.o.Authorizer, Change: m.commit, Logger: m.o.Logger.With("mirror", name)}
+	return access.Options{
+		Name: name, NodeID: m.o.NodeID, Source: cluster, Image: image, Authorizer: m.o.Authorizer,
+		Change: m.commit, Logger: m.o.Logger.With("mirror", name),
+	}
 }
 
 func (l *link) syncAccessIfCoordinator() {

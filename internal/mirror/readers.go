@@ -65,7 +65,7 @@ func (v *mirrorView) widerRemedy(w *acl.Widening) string {
 }
 
 func aclsWouldHelp(copiesACLs bool, w *acl.Widening) bool {
-	return !copiesACLs && w.Copy.Enforced && w.Original.Unknown == ""
+	return !copiesACLs && w.Copy.Enforced && w.Original.Unknown == "" && !w.DropsLogin
 }
 
 // widerCopies reports the copies that get no records because of their readers.

@@ -31,9 +31,26 @@ func (c *Cluster) LacksAuthorizer(ctx context.Context, broker int32) bool {
 	return errors.Is(err, ErrNoAuthorizer)
 }
 
-// AuthorizerSettings returns the settings of a broker that responds. The source must have an authorizer. With an error, or
-// if the source withholds the settings, it returns the defaults, which allow the least.
-func (c *Cluster) AuthorizerSettings(ctx context.Context) (_ acl.Settings, withheld bool, _ error) {
+// AccessSettings returns the settings of a broker that responds. With an error, or if the source withholds the settings, it
+// returns the defaults, which allow the least. The source needs logins only if this client has needed credentials.
+func (c *Cluster) AccessSettings(ctx context.Context, hasAuthorizer bool) (settings acl.Settings, withheld bool, err error) {
+	hasCredentials := c.hasCredentials()
+	if hasAuthorizer || hasCredentials {
+		settings, withheld, err = c.describeSettings(ctx)
+	}
+	if !hasAuthorizer {
+		settings = acl.Settings{Logins: settings.Logins}
+	}
+	switch {
+	case !hasCredentials:
+		settings.Logins = acl.LoginsUnknown
+	case settings.Logins == acl.LoginsUnknown:
+		settings.Logins = acl.SomeLogins
+	}
+	return settings, withheld, err
+}
+
+func (c *Cluster) describeSettings(ctx context.Context) (_ acl.Settings, withheld bool, _ error) {
 	resp, responder, err := c.discover(ctx, []string{})
 	if err != nil {
 		return acl.SettingsOf(nil), false, err
@@ -44,7 +61,7 @@ func (c *Cluster) AuthorizerSettings(ctx context.Context) (_ acl.Settings, withh
 			id = broker
 		}
 	}
-	settings, err := visibility.AuthorizerSettings(ctx, requestor{c, id}, id)
+	settings, err := visibility.AccessSettings(ctx, requestor{c, id}, id)
 	if _, isResponse := errors.AsType[*kerr.Error](err); isResponse || isUnsupported(err) {
 		return settings, true, nil
 	}

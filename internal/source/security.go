@@ -33,6 +33,8 @@ type settings struct {
 	values    map[string]string // the resolved properties, including secrets
 	dial      clientauth.Dialer
 	mechanism franzsasl.Mechanism // nil without SASL
+
+	hasCertificate bool
 }
 
 // load reads the references and the stores.
@@ -55,6 +57,7 @@ func (o *Options) load() (*settings, error) {
 		if s.dial, err = clientauth.TLSDialer(c, env); err != nil {
 			return nil, err
 		}
+		s.hasCertificate = values["ssl.keystore.location"] != "" || values["ssl.keystore.key"] != ""
 	}
 	if protocol.SASL() {
 		s.mechanism, err = o.mechanism(c, env, protocol.TLS())
@@ -107,6 +110,12 @@ func (c *Cluster) User() string {
 	}
 	entry, _ := jaas.Parse(s.values[jaasKey]) // load has checked it
 	return entry.Option("username")
+}
+
+// hasCredentials reports whether the latest connection has used SASL, or had a client certificate to offer.
+func (c *Cluster) hasCredentials() bool {
+	s := c.settings.Load()
+	return s != nil && (s.mechanism != nil || s.hasCertificate)
 }
 
 // dial connects to a broker of the source and authenticates.

@@ -32,7 +32,7 @@ func (r *run) readACLs(ctx context.Context) (list []archive.ACL, settings *acl.S
 	if r.SkipACLs {
 		r.addNote(archive.NoACLs + ", because it was taken with --skip acls")
 		if r.Cluster.LacksAuthorizer(ctx, source.AnyBroker) {
-			settings = new(acl.Settings)
+			settings = r.readSettings(ctx, false)
 		}
 		return nil, settings
 	}
@@ -45,10 +45,7 @@ func (r *run) readACLs(ctx context.Context) (list []archive.ACL, settings *acl.S
 		r.addGap(archive.UnreadACLs, err)
 		return nil, nil
 	}
-	settings = new(acl.Settings)
-	if err == nil {
-		*settings, _, _ = r.Cluster.AuthorizerSettings(ctx) // with the defaults, a restore assumes fewer readers
-	}
+	settings = r.readSettings(ctx, err == nil)
 	slices.SortFunc(bindings, acl.Binding.Compare)
 	for _, b := range bindings {
 		list = append(list, archive.ACL{
@@ -61,6 +58,11 @@ func (r *run) readACLs(ctx context.Context) (list []archive.ACL, settings *acl.S
 		r.addNote(archive.NoPasswords + "; after restoring a cluster, create the SCRAM users again: " + abbreviate(slices.Sorted(maps.Keys(users))))
 	}
 	return list, settings
+}
+
+func (r *run) readSettings(ctx context.Context, hasAuthorizer bool) *acl.Settings {
+	settings, _, _ := r.Cluster.AccessSettings(ctx, hasAuthorizer) // after an error, a restore compares with the defaults
+	return &settings
 }
 
 func (r *run) readQuotas(ctx context.Context) (list []archive.Quota) {

@@ -207,7 +207,7 @@ func openListenerLevel(c *config.Broker) slog.Level {
 
 // AllowsAnonymous reports whether clients can connect to a listener as User:ANONYMOUS.
 func AllowsAnonymous(c *config.Broker, l config.Listener) bool {
-	return !l.Protocol.SASL() && (!l.Protocol.TLS() || c.Channel(l.Name).String("ssl.client.auth") != "required")
+	return acl.AcceptsAnonymous(l.Protocol, c.Channel(l.Name).String("ssl.client.auth"))
 }
 
 // Find returns a listener's channel, or nil for a PLAINTEXT listener.

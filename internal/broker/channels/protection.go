@@ -7,6 +7,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metadata/accessstate"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
@@ -14,10 +15,8 @@ import (
 const AcceptOpenAccessKey = "gregor.accept.open.access"
 
 // protectionOf returns how a configuration protects the node's records.
-func protectionOf(c *config.Broker) (p accessstate.Protection) {
-	if c.String("authorizer.class.name") != "" {
-		p |= accessstate.Authorizer
-	}
+func protectionOf(c *config.Broker) accessstate.Protection {
+	p := accessstate.For(acl.Settings{Enforced: c.String("authorizer.class.name") != "", Logins: logins(c)})
 	if openClientListeners(c) == nil {
 		p |= accessstate.Login
 	}
@@ -25,6 +24,17 @@ func protectionOf(c *config.Broker) (p accessstate.Protection) {
 		p |= accessstate.AcceptsOpen
 	}
 	return p
+}
+
+func logins(c *config.Broker) acl.Logins {
+	listeners, _ := c.Listeners() // validated at startup
+	isOpen := map[string]bool{}
+	for _, l := range listeners {
+		if !l.Controller {
+			isOpen[l.Name] = AllowsAnonymous(c, l)
+		}
+	}
+	return acl.LoginsOf(isOpen, c.InterBrokerListener())
 }
 
 // openClientListeners returns the listeners for clients or brokers that accept User:ANONYMOUS.
@@ -54,14 +64,21 @@ func CheckProtection(c *config.Broker, img *metadata.Image, node int32) error {
 		return err
 	}
 	open := openClientListeners(c)
-	if open == nil || hasAuthorizer && !anonymousGains(c, img) {
+	if open == nil {
 		return nil
 	}
-	if reason := accessstate.NeedsLogin(img, node); reason != "" {
-		return fmt.Errorf("listener %s needs no login, but %s, so anyone who reaches it could read records. "+
-			"Start with the cluster's configuration, or check listeners and ssl.client.auth."+meant, open[0].Name, reason)
+	gains := !hasAuthorizer || anonymousGains(c, img)
+	allAreSuperUsers := logins(c) == acl.NoLogins && slices.Contains(c.SuperUsers(), string(security.Anonymous))
+	reason := accessstate.NeedsLogin(img, node)
+	switch {
+	case logins(c) < accessstate.Inherited(img, node).Logins() && (gains || allAreSuperUsers):
+		reason = "the cluster of the backup needed one"
+	case reason == "" || !gains:
+		return nil
 	}
-	return nil
+	forClients := max(0, slices.IndexFunc(open, func(l config.Listener) bool { return l.Name != c.InterBrokerListener() }))
+	return fmt.Errorf("listener %s needs no login, but %s, so anyone who reaches it could read records. "+
+		"Start with the cluster's configuration, or check listeners and ssl.client.auth."+meant, open[forClients].Name, reason)
 }
 
 // anonymousGains reports whether the authorizer would give User:ANONYMOUS rights that were meant for users who log in.

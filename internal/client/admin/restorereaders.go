@@ -74,15 +74,17 @@ func (r *topicRestorer) readTarget(ctx context.Context) (*restoreTarget, error) 
 		target.names[uuid.UUID(t.ID).String()] = name
 	}
 	list, err := r.c.allBindings(ctx)
-	if errors.Is(err, kerr.SecurityDisabled) {
-		return target, nil
-	}
-	if err != nil {
+	hasAuthorizer := !errors.Is(err, kerr.SecurityDisabled)
+	if err != nil && hasAuthorizer {
 		return nil, err
 	}
 	target.policy.ACLs = acl.IndexOf(list)
 	for _, b := range cluster.Brokers {
-		target.policy.Settings, err = visibility.AuthorizerSettings(ctx, r.c.kafka, b.NodeID)
+		target.policy.Settings, err = visibility.AccessSettings(ctx, r.c.kafka, b.NodeID)
+		target.policy.Enforced = hasAuthorizer
+		if target.isOrigin { // its listeners are the same for all topics
+			target.policy.Logins = acl.LoginsUnknown
+		}
 		if errors.Is(err, kerr.ClusterAuthorizationFailed) {
 			// The caller is no super user, and the broker requires Read on the new topics. For one without ACLs, only this
 			// setting can allow that.

@@ -82,7 +82,7 @@ func (v *View) configureAccess(set map[string]string) error {
 	if o.Listen != "" || listeners == "" {
 		authentication = "no authentication"
 		mechanisms := v.scramMechanisms()
-		if mechanisms == nil && o.Listen == "" && v.had(accessstate.Login) {
+		if mechanisms == nil && o.Listen == "" && v.had(accessstate.Login|accessstate.AllLogins) {
 			return errors.New("the former brokers needed a login, but the metadata has no SCRAM users. Pass a former broker's " +
 				"--config, or --listen " + gregor.DefaultListen + " to serve clients without a login")
 		}

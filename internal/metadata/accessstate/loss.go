@@ -13,6 +13,8 @@ func NeedsAuthorizer(img *metadata.Image, node int32) string {
 	switch {
 	case hasACLs(img) && !aclsBindNobody(img):
 		return "the metadata has ACLs"
+	case Inherited(img, node).Has(Authorizer):
+		return "the cluster of the backup had one"
 	case Of(img.Broker(node)).Has(Authorizer):
 		return "this node had one at its last startup"
 	case allOthersHave(img, node, Authorizer) && allOthersHave(img, node, Login):

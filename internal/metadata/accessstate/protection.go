@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
@@ -25,7 +26,36 @@ const (
 	Login
 	// AcceptsOpen means that the operator has asked for no more than that.
 	AcceptsOpen
+	// SomeLogins means acl.SomeLogins or more.
+	SomeLogins
+	// AllLogins means acl.AllLogins. Unlike Login, it ignores the listener between the brokers.
+	AllLogins
 )
+
+// For returns the facts that a restored cluster inherits from a cluster with the given settings.
+func For(s acl.Settings) (p Protection) {
+	if s.Enforced {
+		p |= Authorizer
+	}
+	if s.Logins >= acl.SomeLogins {
+		p |= SomeLogins
+	}
+	if s.Logins >= acl.AllLogins {
+		p |= AllLogins
+	}
+	return p
+}
+
+// Logins returns on which listeners a client must log in.
+func (p Protection) Logins() acl.Logins {
+	switch {
+	case p.Has(Login | AllLogins):
+		return acl.AllLogins
+	case p.Has(SomeLogins):
+		return acl.SomeLogins
+	}
+	return acl.NoLogins
+}
 
 // Has reports whether p includes a fact.
 func (p Protection) Has(fact Protection) bool { return p&fact != 0 }
@@ -33,6 +63,40 @@ func (p Protection) Has(fact Protection) bool { return p&fact != 0 }
 // Announce returns the feature for a broker's registration.
 func (p Protection) Announce() metadata.BrokerFeature {
 	return metadata.BrokerFeature{Name: extension.ProtectionFeature, MaxSupportedVersion: int16(p | Announced)}
+}
+
+// RestoredFeatures returns the features for a broker that a restore registers. They keep it from starting with less
+// protection than p. They lack Announced, because the broker has not run yet.
+func (p Protection) RestoredFeatures() []metadata.BrokerFeature {
+	inherited := p & (Authorizer | SomeLogins | AllLogins)
+	if inherited == 0 {
+		return metadata.BrokerFeatures()
+	}
+	feature := metadata.BrokerFeature{Name: extension.ProtectionFeature, MaxSupportedVersion: int16(inherited)}
+	return append(slices.Clip(metadata.BrokerFeatures()), feature)
+}
+
+// OfAll returns the facts that hold for all brokers.
+func OfAll(img *metadata.Image) (p Protection) {
+	for i, b := range img.Brokers() {
+		if i == 0 {
+			p = Of(b)
+		}
+		p &= Of(b)
+	}
+	return p
+}
+
+// Inherited returns the protection of the cluster whose backup a node starts on, until the node has registered.
+func Inherited(img *metadata.Image, node int32) Protection {
+	p := OfAll(img)
+	if b := img.Broker(node); b != nil {
+		p = Of(b)
+	}
+	if p.Has(Announced | Login) { // only a broker that has run has one of these
+		return 0
+	}
+	return p
 }
 
 // Of returns what a registration, which may be nil, shows of a broker's protection.
@@ -44,7 +108,7 @@ func Of(b *metadata.Broker) Protection {
 		return Protection(level)
 	}
 	if allEndpoints(b, security.Protocol.SASL) {
-		return Login
+		return Login | SomeLogins | AllLogins
 	}
 	return 0
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/metadata/accessstate"
 	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/source"
@@ -25,7 +26,7 @@ type Readers struct {
 
 // Widening returns nil unless the copy of a topic has more readers than the topic.
 func (c *Readers) Widening(topic string) *acl.Widening {
-	if c == nil || !c.source.Enforced {
+	if c == nil {
 		return nil
 	}
 	result, ok := c.results.Load(topic)
@@ -55,7 +56,7 @@ type sourceState struct {
 }
 
 const (
-	// settingsInterval is how often the settings of the source's authorizer are read. They change only with a restart.
+	// settingsInterval is how often the source's settings are read. They change only with a restart.
 	settingsInterval = 5 * time.Second
 	// deniedInterval is how long a request that the source has denied is not repeated, because it logs each denial.
 	deniedInterval = time.Minute
@@ -116,8 +117,10 @@ func (s *Syncer) listUnlessDenied(ctx context.Context, r *round) ([]acl.Binding,
 // readersFor returns the Readers for the result of a listing.
 func (s *Syncer) readersFor(ctx context.Context, listed []acl.Binding, errList error) (_ *Readers, err error) {
 	before, next := s.Readers(), &Readers{local: s.o.Authorizer.Policy(), listed: listed}
+	next.local.Logins = accessstate.Of(s.o.Image().Broker(s.o.NodeID)).Logins()
+	isRescue := errors.Is(errList, errRescue) && before != nil
 	switch {
-	case errors.Is(errList, errRescue) && before != nil: // the lost cluster's ACLs still say who may read its records
+	case isRescue: // the lost cluster's ACLs still say who may read its records
 		next.source, next.listed = before.source, before.listed
 	case errList != nil:
 		next.source, err = policyWithout(errList)
@@ -126,8 +129,13 @@ func (s *Syncer) readersFor(ctx context.Context, listed []acl.Binding, errList e
 	default:
 		next.source.ACLs = acl.IndexOf(listed)
 	}
-	if errList == nil {
-		next.source.Settings, err = s.sourceSettings(ctx)
+	switch {
+	case errList == nil:
+		next.source.Settings, err = s.sourceSettings(ctx, true)
+	case err == nil && !isRescue:
+		var settings acl.Settings
+		settings, err = s.sourceSettings(ctx, false)
+		next.source.Logins = settings.Logins
 	}
 	if before != nil && isSamePolicy(before.source, next.source) && isSamePolicy(before.local, next.local) {
 		return before, err
@@ -139,11 +147,11 @@ func isSamePolicy(a, b acl.Policy) bool {
 	return a.ACLs == b.ACLs && a.Unknown == b.Unknown && reflect.DeepEqual(a.Settings, b.Settings)
 }
 
-func (s *Syncer) sourceSettings(ctx context.Context) (acl.Settings, error) {
-	if time.Now().Before(s.source.settingsUntil) {
+func (s *Syncer) sourceSettings(ctx context.Context, hasAuthorizer bool) (acl.Settings, error) {
+	if time.Now().Before(s.source.settingsUntil) && s.source.settings.Enforced == hasAuthorizer {
 		return s.source.settings, nil
 	}
-	settings, withheld, err := s.o.Source.AuthorizerSettings(ctx)
+	settings, withheld, err := s.o.Source.AccessSettings(ctx, hasAuthorizer)
 	if err != nil {
 		return settings, err
 	}

@@ -19,6 +19,7 @@ import (
 // Options configure a Syncer.
 type Options struct {
 	Name       string // of the mirror
+	NodeID     int32  // of this broker
 	Source     *source.Cluster
 	Image      func() *metadata.Image
 	Authorizer *acl.Authorizer // of this broker; nil if it has none

@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/accessstate"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
@@ -92,6 +93,9 @@ func newArchivePlan(ctx context.Context, o *Options) (*plan, error) {
 	}
 	p.old.ClusterID, p.old.Brokers = s.ClusterID, slices.Compact(slices.Sorted(slices.Values(s.Brokers)))
 	p.old.Controllers = s.Controllers
+	if s.Authorizer != nil {
+		p.old.Protection = accessstate.For(*s.Authorizer)
+	}
 	p.chooseNodes()
 	if p.digest, err = digestOf(s, o); err != nil {
 		return nil, err
@@ -143,8 +147,11 @@ func (p *plan) accessRecords(s *archive.Snapshot) (records []metadata.Record) {
 			Principal: a.Principal, Host: a.Host, Operation: a.Operation, PermissionType: a.Permission,
 		})
 	}
-	if records != nil {
+	switch {
+	case records != nil:
 		p.warnf("the backup has ACLs, so the new brokers start only with authorizer.class.name")
+	case p.old.Protection.Has(accessstate.Authorizer):
+		p.warnf("the backup's cluster had an authorizer, so the new brokers start only with authorizer.class.name")
 	}
 	for _, q := range s.Quotas {
 		var entity []metadata.EntityData

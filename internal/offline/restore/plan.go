@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/accessstate"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
@@ -168,8 +169,11 @@ func (p *plan) buildImage() (*metadata.Image, error) {
 		// As in a new cluster. The controller adds the min.insync.replicas of the brokers' configuration.
 		records = append(records, &metadata.FeatureLevelRecord{Name: metadata.ELRVersion, FeatureLevel: 1})
 	}
+	if p.old.Protection.Has(accessstate.SomeLogins) {
+		p.warnf("the backup's cluster needed a login, so start the new brokers with listeners that need one too")
+	}
 	for _, id := range p.brokers {
-		records = append(records, &metadata.RegisterBrokerRecord{BrokerID: id, BrokerEpoch: brokerEpoch, Features: metadata.BrokerFeatures(), Fenced: true})
+		records = append(records, &metadata.RegisterBrokerRecord{BrokerID: id, BrokerEpoch: brokerEpoch, Features: p.old.Protection.RestoredFeatures(), Fenced: true})
 	}
 	producerID := p.old.Image.NextProducerID
 	for _, t := range p.sortedTopics() {

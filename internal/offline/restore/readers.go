@@ -16,7 +16,7 @@ func (p *plan) checkReaders(s *archive.Snapshot) error {
 	if restored.Unknown != "" {
 		return p.rejectWiderAccess(unknownReaders(restored.Unknown), "choose a backup that has the ACLs with --backup")
 	}
-	restored.ACLs = p.restoredACLs()
+	restored.ACLs, restored.Logins = p.restoredACLs(), acl.LoginsUnknown // the brokers compare their listeners at startup
 	for _, t := range s.Topics {
 		if w := acl.Widens(s.Access(t), restored.Of(t.Name)); w != nil {
 			return p.rejectWiderAccess(w.Cause(), "leave it out with --exclude "+t.Name+", or choose an earlier backup with --backup")

@@ -21,6 +21,7 @@ type Settings struct {
 	Enforced      bool                 `json:"enforced"`                // the brokers have an authorizer
 	AllowEveryone bool                 `json:"allowEveryone,omitempty"` // allow.everyone.if.no.acl.found
 	SuperUsers    []security.Principal `json:"superUsers,omitempty"`
+	Logins        Logins               `json:"logins,omitempty"`
 }
 
 // The broker configs that SettingsOf reads.

@@ -24,11 +24,23 @@ type Widening struct {
 	// FixDeniesReaders means that Fix also denies a client that may read both topics. ACLs cannot express exceptions
 	// from a Deny.
 	FixDeniesReaders bool
+
+	// DropsLogin means that the only new reader is User:ANONYMOUS, because the original needed a login. Fix is empty then.
+	DropsLogin bool
 }
 
-// Widens returns nil if each client that may read the copy may also read the original. The super users of the copy do
-// not count, because its cluster has given them all records. A client is a principal with an address.
+// Widens returns nil if each client that may read the copy may also read the original. A client is a principal with an
+// address. The super users of the copy do not count, because its cluster has given them all records.
 func Widens(original, copied Access) *Widening {
+	w := compareACLs(original, copied)
+	if w == nil && dropsLogin(original, copied) {
+		w = &Widening{Original: original, Copy: copied, Readers: []security.Principal{security.Anonymous}, DropsLogin: true}
+	}
+	return w
+}
+
+// compareACLs is Widens for two clusters that the same principals can connect to.
+func compareACLs(original, copied Access) *Widening {
 	if !original.Enforced {
 		return nil
 	}

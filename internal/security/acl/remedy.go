@@ -20,6 +20,9 @@ func (w *Widening) Error() string { return w.Cause() + "; " + w.Remedy("add --"+
 
 // Cause names the topics and the clients that gain.
 func (w *Widening) Cause() string {
+	if w.DropsLogin {
+		return fmt.Sprintf("clients could read topic %s without a login, but the original's cluster needed one", w.Copy.Topic)
+	}
 	if w.Original.Unknown != "" {
 		return fmt.Sprintf("%s could read topic %s, and the readers of the original are unknown, because %s",
 			w.describeReaders(), w.Copy.Topic, w.Original.Unknown)
@@ -50,6 +53,8 @@ func (w *Widening) describeReaders() string {
 func (w *Widening) Remedy(accept string) string {
 	text := "if that is intended, " + accept + "; otherwise "
 	switch {
+	case w.DropsLogin:
+		return text + "require SASL or ssl.client.auth=required on this cluster's listeners for clients"
 	case !w.Copy.Enforced:
 		return text + "set authorizer.class.name on this cluster, which has no authorizer"
 	case w.FixDeniesReaders:

@@ -1,23 +1,27 @@
 package visibility
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
-// AuthorizerSettings returns the settings of a broker that has an authorizer. It needs DescribeConfigs on the cluster.
+// AccessSettings returns the settings of a broker, as if it had an authorizer. It needs DescribeConfigs on the cluster.
 // With an error, and for the values that Apache Kafka withholds, it returns the defaults, which allow the least.
-func AuthorizerSettings(ctx context.Context, from kmsg.Requestor, broker int32) (acl.Settings, error) {
+func AccessSettings(ctx context.Context, from kmsg.Requestor, broker int32) (acl.Settings, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeBroker,
 		ResourceName: strconv.Itoa(int(broker)),
-		ConfigNames:  []string{acl.AllowEveryoneKey, acl.SuperUsersKey},
 	}}
 	resp, err := req.RequestWith(ctx, from)
 	if err == nil && len(resp.Resources) != 1 {
@@ -32,5 +36,34 @@ func AuthorizerSettings(ctx context.Context, from kmsg.Requestor, broker int32) 
 			configs[entry.Name] = *entry.Value
 		}
 	}
-	return acl.SettingsOf(configs), kerr.ErrorForCode(resp.Resources[0].ErrorCode)
+	settings := acl.SettingsOf(configs)
+	settings.Logins = loginsIn(configs)
+	return settings, kerr.ErrorForCode(resp.Resources[0].ErrorCode)
+}
+
+// loginsIn returns what the described configs of a broker show of its listeners.
+func loginsIn(configs map[string]string) acl.Logins {
+	upper := func(key string) string { return strings.ToUpper(strings.TrimSpace(configs[key])) }
+	protocols := map[string]string{}
+	for _, item := range config.SplitList(upper("listener.security.protocol.map")) {
+		name, protocol, _ := strings.Cut(item, ":")
+		protocols[strings.TrimSpace(name)] = strings.TrimSpace(protocol)
+	}
+	controllers, isOpen := config.SplitList(upper("controller.listener.names")), map[string]bool{}
+	for _, item := range config.SplitList(upper("listeners")) {
+		name, _, _ := strings.Cut(item, "://")
+		if slices.Contains(controllers, name) {
+			continue
+		}
+		protocol, ok := security.ParseProtocol(cmp.Or(protocols[name], name))
+		if !ok {
+			return acl.LoginsUnknown
+		}
+		clientAuth := cmp.Or(upper("listener.name."+strings.ToLower(name)+".ssl.client.auth"), upper("ssl.client.auth"))
+		isOpen[name] = acl.AcceptsAnonymous(protocol, strings.ToLower(clientAuth))
+	}
+	if len(isOpen) == 0 {
+		return acl.LoginsUnknown
+	}
+	return acl.LoginsOf(isOpen, cmp.Or(upper("inter.broker.listener.name"), upper("security.inter.broker.protocol")))
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/accessstate"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/quorum/suspension"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
@@ -38,6 +39,9 @@ type Metadata struct {
 	History      string          `json:"history,omitempty"`
 	BrokerEpochs map[int32]int64 `json:"brokerEpochs,omitempty"`
 
+	// Protection is what all brokers had. Copies of earlier releases lack it.
+	Protection accessstate.Protection `json:"protection,omitempty"`
+
 	// Omitted names the secrets that were left out because the tier is not encrypted.
 	Omitted []string `json:"omitted,omitempty"`
 	// Deleted lists the most recently deleted topics, whose objects may still be in the bucket.
@@ -53,6 +57,7 @@ const deletedMax = 10000
 // Unless withSecrets is set, it also leaves out SCRAM credentials and the configs that are or may be passwords.
 func MetadataOf(img *metadata.Image, withSecrets bool) (m Metadata) {
 	m.History, m.BrokerEpochs = lineage.Of(img).ID, map[int32]int64{}
+	m.Protection = accessstate.OfAll(img)
 	for r := range img.Records() {
 		switch v := r.(type) {
 		case *metadata.RegisterBrokerRecord:

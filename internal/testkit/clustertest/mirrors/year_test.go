@@ -87,7 +87,12 @@ func startYear(t *testing.T) *year {
 		millis("log.segment.delete.delay.ms", day/24), millis("producer.id.expiration.ms", 2*day), millis("producer.id.expiration.check.interval.ms", day),
 		fmt.Sprint("offsets.retention.minutes=", (7 * day).Minutes()), millis("offsets.retention.check.interval.ms", day),
 	}, " ")
-	y.source = y.StartSite(11, 1, settings+" "+harness.Standalone+",SASL_PLAINTEXT://n{id}:9094 sasl.enabled.mechanisms=SCRAM-SHA-256")
+	settings += " sasl.enabled.mechanisms=SCRAM-SHA-256 " + harness.Standalone + ",SASL_PLAINTEXT://n{id}:9094"
+	y.source = y.StartSite(11, 1, settings)
+	if *yearNodes > 1 { // it adds the controllers' listener to the last setting
+		settings += ",C://n{id}:9093 gregor.accept.open.controller=true " +
+			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT,C:PLAINTEXT"
+	}
 	y.standby = y.StartSite(1, *yearNodes, settings)
 	y.source.Create("orders", 1, millis("retention.ms", ordersKept))
 	y.source.Create("repartition", 1, "retention.ms=-1")
