@@ -159,6 +159,7 @@
 //   - With the registry: A client registers schemas. Invariant: No ID is lost or reused, and writes never stay stopped.
 //   - With security: Nodes authenticate with SASL, and brokers have only the documented permissions (docs/security.md).
 //     A client requests a topic that an ACL denies. Invariant: No node ever allows that, and no copy has the topic.
+//     The standby and the restored nodes have an authorizer, and get the cluster's ACLs.
 //
 // # Reported status
 //

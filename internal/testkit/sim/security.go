@@ -21,11 +21,15 @@ const (
 
 // securitySettings allow everything while there are no ACLs. That lets the first client create them, and it exposes a node that
 // serves clients before it has loaded them.
-var securitySettings = []string{
+var securitySettings = append([]string{
 	"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,NODES:SASL_PLAINTEXT,C:SASL_PLAINTEXT", "inter.broker.listener.name=" + nodesListener,
 	"sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN", "sasl.mechanism.controller.protocol=PLAIN",
 	"listener.name.nodes.plain.sasl.jaas.config=" + plainModule + `username="broker" password="b" user_broker="b";`,
 	"listener.name.c.plain.sasl.jaas.config=" + plainModule + `username="controller" password="c" user_controller="c";`,
+}, authorizerSettings...)
+
+// authorizerSettings are also those of a node with a copy of a secured cluster, which enforces the ACLs that come with the copy.
+var authorizerSettings = []string{
 	"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:controller", "allow.everyone.if.no.acl.found=true",
 }
 

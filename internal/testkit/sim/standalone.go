@@ -32,6 +32,9 @@ func (s *simulation) startStandalone(host string, disk *vfs.Mem) (*standalone, b
 	if s.plan.features.registry {
 		settings = append(settings, registrySetting(host))
 	}
+	if s.plan.features.secured {
+		settings = append(settings, authorizerSettings...)
+	}
 	c, _, err := config.Parse(nil, "", settings)
 	if err != nil {
 		panic("BUG: " + err.Error())

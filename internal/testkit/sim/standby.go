@@ -22,6 +22,7 @@ func (s *simulation) startMirror() (ok bool) {
 		return false
 	}
 	d := mirroring.Definition{Bootstrap: s.addresses(), Topics: ".*", Exclude: recreatedTopic + "|" + expiringTopic + "|" + workTopic}
+	d.ACLs = s.plan.features.secured
 	d.DelayMs = new((catchUpTimeout / 9).Milliseconds()) // the audit waits until the copy has followed all deletions
 	return s.commandStandby("creating the mirror", func(ctx context.Context, c *admin.Client) error {
 		plan, err := c.DefineMirror(ctx, mirroring.Create, mirrorName, d, true)
