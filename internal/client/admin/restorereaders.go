@@ -37,15 +37,17 @@ func (r *topicRestorer) widerAccess(ctx context.Context) ([]string, error) {
 	}
 	var found []*acl.Widening
 	for _, t := range r.Snapshot.Topics {
-		if w := acl.Widens(target.original(r.Snapshot, t), target.policy.Of(t.Name+r.Suffix)); w != nil {
+		as := t.Name + r.Suffix
+		if w := acl.Widens(target.original(r.Snapshot, t, as), target.policy.Of(as)); w != nil {
 			found = append(found, w)
 		}
 	}
 	return acl.Summarize(found), nil
 }
 
-// original returns who may read the original of a topic. In the cluster of the backup, the ACLs may have changed since.
-func (c *restoreTarget) original(s *archive.Snapshot, t *archive.Topic) acl.Access {
+// original returns who may read the original of a topic that is restored under the name as. In the cluster of the backup,
+// the ACLs may have changed since.
+func (c *restoreTarget) original(s *archive.Snapshot, t *archive.Topic, as string) acl.Access {
 	name, exists := c.names[t.ID]
 	switch {
 	case !c.isOrigin:
@@ -53,7 +55,7 @@ func (c *restoreTarget) original(s *archive.Snapshot, t *archive.Topic) acl.Acce
 	case exists:
 		return c.policy.Of(name)
 	}
-	return c.policy.OfDeleted(s.Access(t))
+	return c.policy.OfRestored(s.Access(t), as)
 }
 
 func (r *topicRestorer) readTarget(ctx context.Context) (*restoreTarget, error) {

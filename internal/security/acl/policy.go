@@ -119,3 +119,13 @@ func (p Policy) OfDeleted(former Access) Access {
 	a.ACLs = append(a.ACLs, named...)
 	return a
 }
+
+// OfRestored is OfDeleted for records that return from a backup under the name as. The backup does not show who was allowed
+// between it and the deletion. So under the topic's own name, a current Allow counts too. A former Deny still overrides it.
+func (p Policy) OfRestored(former Access, as string) Access {
+	a := p.OfDeleted(former)
+	if as == former.Topic && a.Unknown == "" {
+		a.ACLs = slices.Concat(a.ACLs, p.ACLs.OfTopic(as))
+	}
+	return a
+}

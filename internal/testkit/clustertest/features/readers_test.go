@@ -90,6 +90,21 @@ func TestRestoreGivesNoMoreReaders(t *testing.T) {
 	})
 }
 
+func TestRestoreUnderItsOwnNameAcceptsLaterReaders(t *testing.T) {
+	withDeniedTopic(t, func(s *harness.Site) {
+		backups := s.NewRepository()
+		s.BackUp(backups)
+		s.ChangeACLs(true, "Allow late Read Topic t", "Allow analyst Read Topic t")
+		s.ChangeACLs(true, "Allow late Read Topic t.r", "Deny analyst Read Topic t.r")
+		s.Drop("t")
+		wantNoRestore(s, backups, ".r", "does not allow: User:late;")
+		s.ChangeACLs(false, deniedT)
+		wantNoRestore(s, backups, "", "does not allow: User:analyst;")
+		s.ChangeACLs(true, deniedT)
+		mustRestoreAs(s, backups, "t", "")
+	})
+}
+
 func TestRestoreIntoAnotherClusterGivesNoMoreReaders(t *testing.T) {
 	withDeniedTopic(t, func(s *harness.Site) {
 		backups := s.NewRepository()
