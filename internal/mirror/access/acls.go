@@ -31,7 +31,11 @@ func (r *round) applyACLs(ctx context.Context, img *metadata.Image, listed []acl
 	if err != nil {
 		return err
 	}
-	changes := aclChanges(img, r.mirror, wanted)
+	kept, err := r.keptACLs(ctx, img, wanted)
+	if err != nil {
+		return err
+	}
+	changes := aclChanges(img, r.mirror, slices.Concat(wanted, kept))
 	for chunk := range slices.Chunk(changes, changesMax) {
 		if _, err := r.change(ctx, mirrorstate.Access{ACLs: chunk}); err != nil {
 			return err

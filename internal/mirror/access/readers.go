@@ -187,8 +187,12 @@ func PlanReaders(ctx context.Context, o Options, m *mirrorstate.Mirror) (*Reader
 		return planned, nil // no ACL will be copied, and Check reports why
 	}
 	img := o.Image()
+	kept, err := r.keptACLs(ctx, img, wanted)
+	if err != nil {
+		return nil, err
+	}
 	local := localACLs(img)
-	for _, c := range aclChanges(img, m, wanted) {
+	for _, c := range aclChanges(img, m, slices.Concat(wanted, kept)) {
 		local[c.Binding] = !c.Remove
 	}
 	var list []acl.Binding

@@ -140,3 +140,52 @@ func TestFailbackGivesNoMoreReaders(t *testing.T) {
 		primary.AwaitCaughtUp()
 	})
 }
+
+// The Deny goes at once after the topic, before the mirror has noticed the deletion.
+func TestDenyStaysUntilTheCopyGoes(t *testing.T) {
+	withSettings(t, harness.WithSuperUser, harness.WithSuperUser, func(source, target *harness.Site) {
+		const deleted, recreated, live = "Deny analyst Read Topic deleted", "Deny analyst All Topic recreated", "Deny analyst Read Topic live"
+		const onAll = "Deny guest Read Topic *"
+		source.ChangeACLs(true, readsAll, deleted, recreated, live, onAll)
+		for _, name := range []string{"deleted", "recreated", "live"} {
+			source.Create(name, 1)
+			source.Write(name, "secret")
+		}
+		const delay = 5 * time.Minute
+		target.MirrorFrom(source, func(d *mirroring.Definition) { d.ACLs, d.DelayMs = true, new(delay.Milliseconds()) })
+		target.AwaitCaughtUp()
+
+		source.Drop("deleted")
+		source.Drop("recreated")
+		source.Create("recreated", 1)
+		source.ChangeACLs(false, deleted, recreated, live, onAll)
+		source.Write("live", "public")
+		kept := []string{readsAll, recreated, deleted, "Deny guest Read Topic deleted", "Deny guest Read Topic recreated"}
+		wantACLs(target, kept...)
+		target.WantOne(target.Status().Notices, "whose original is gone: 4")
+		target.RestartWith(harness.WithSuperUser)
+		wantACLs(target, kept...)
+		target.Want("records", target.Committed("deleted"), "secret")
+
+		time.Sleep(2 * delay)
+		wantACLs(target, readsAll)
+	})
+}
+
+func TestLastACLStaysWithAPromotedCopy(t *testing.T) {
+	const settings = harness.WithSuperUser + " allow.everyone.if.no.acl.found=true"
+	withSettings(t, settings, settings, func(source, target *harness.Site) {
+		const last, revoked, stays = "Allow a Read Topic t", "Allow a Read Topic t2", "Allow b Read Topic t2"
+		source.ChangeACLs(true, last, revoked, stays)
+		source.Create("t", 1)
+		source.Create("t2", 1)
+		source.Create("other", 1)
+		target.MirrorFrom(source, copyAccess)
+		target.AwaitCaughtUp()
+		resp := target.TryMirror(mirroring.Request{Action: mirroring.Failover, Topics: "t|t2", Execute: true})
+		target.Want("error of the failover", resp.Error, "")
+		time.Sleep(time.Minute)
+		source.ChangeACLs(false, last, revoked)
+		wantACLs(target, last, stays)
+	})
+}
