@@ -34,7 +34,7 @@ func (c *Cluster) LacksAuthorizer(ctx context.Context, broker int32) bool {
 // AccessSettings returns the settings of a broker that responds. With an error, or if the source withholds the settings, it
 // returns the defaults, which allow the least. The source needs logins only if this client has needed credentials.
 func (c *Cluster) AccessSettings(ctx context.Context, hasAuthorizer bool) (settings acl.Settings, withheld bool, err error) {
-	hasCredentials := c.hasCredentials()
+	hasCredentials := c.HasCredentials()
 	if hasAuthorizer || hasCredentials {
 		settings, withheld, err = c.describeSettings(ctx)
 	}

@@ -112,8 +112,8 @@ func (c *Cluster) User() string {
 	return entry.Option("username")
 }
 
-// hasCredentials reports whether the latest connection has used SASL, or had a client certificate to offer.
-func (c *Cluster) hasCredentials() bool {
+// HasCredentials reports whether the latest connection has used SASL, or had a client certificate to offer.
+func (c *Cluster) HasCredentials() bool {
 	s := c.settings.Load()
 	return s != nil && (s.mechanism != nil || s.hasCertificate)
 }

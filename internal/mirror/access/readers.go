@@ -37,7 +37,7 @@ func (c *Readers) Widening(topic string) *acl.Widening {
 	return result.(*acl.Widening)
 }
 
-// SourceIsOpen reports whether the source is known to have no authorizer.
+// SourceIsOpen reports whether the source counts as one without an authorizer.
 func (c *Readers) SourceIsOpen() bool { return c != nil && !c.source.Enforced }
 
 // SourceIsUnknown reports whether the source does not show its ACLs. No later ACL can then make the result stricter.
@@ -119,11 +119,12 @@ func (s *Syncer) readersFor(ctx context.Context, listed []acl.Binding, errList e
 	before, next := s.Readers(), &Readers{local: s.o.Authorizer.Policy(), listed: listed}
 	next.local.Logins = accessstate.Of(s.o.Image().Broker(s.o.NodeID)).Logins()
 	isRescue := errors.Is(errList, errRescue) && before != nil
+	hasLogin := s.o.Source.HasCredentials()
 	switch {
 	case isRescue: // the lost cluster's ACLs still say who may read its records
 		next.source, next.listed = before.source, before.listed
 	case errList != nil:
-		next.source, err = policyWithout(errList)
+		next.source, err = policyWithout(errList, hasLogin)
 	case before != nil && before.source.ACLs != nil && slices.Equal(before.listed, listed):
 		next.source.ACLs = before.source.ACLs
 	default:
@@ -132,6 +133,11 @@ func (s *Syncer) readersFor(ctx context.Context, listed []acl.Binding, errList e
 	switch {
 	case errList == nil:
 		next.source.Settings, err = s.sourceSettings(ctx, true)
+		// No ACL tells the clients apart yet, and any client without a login can read what the mirror can. The source is
+		// not open for good, because its first topic ACL needs no restart.
+		if !hasLogin && !slices.ContainsFunc(listed, isOnTopics) {
+			next.source.AllowEveryone = true
+		}
 	case err == nil && !isRescue:
 		var settings acl.Settings
 		settings, err = s.sourceSettings(ctx, false)
@@ -142,6 +148,8 @@ func (s *Syncer) readersFor(ctx context.Context, listed []acl.Binding, errList e
 	}
 	return next, err
 }
+
+func isOnTopics(b acl.Binding) bool { return b.Type == acl.Topic }
 
 func isSamePolicy(a, b acl.Policy) bool {
 	return a.ACLs == b.ACLs && a.Unknown == b.Unknown && reflect.DeepEqual(a.Settings, b.Settings)
@@ -163,9 +171,11 @@ func (s *Syncer) sourceSettings(ctx context.Context, hasAuthorizer bool) (acl.Se
 }
 
 // policyWithout returns the policy of a source that has listed no ACLs, or the error if another attempt may succeed.
-func policyWithout(errList error) (acl.Policy, error) {
+func policyWithout(errList error, hasLogin bool) (acl.Policy, error) {
 	switch {
 	case errors.Is(errList, source.ErrNoAuthorizer):
+		return acl.Policy{}, nil
+	case errors.Is(errList, source.ErrCannotList) && !hasLogin: // it has no API for ACLs, and serves clients without a login
 		return acl.Policy{}, nil
 	case errors.Is(errList, source.ErrDenied), hasNothingToCopy(errList):
 		return acl.UnknownPolicy(fmt.Sprintf("its ACLs cannot be listed (%v)", errList)), nil

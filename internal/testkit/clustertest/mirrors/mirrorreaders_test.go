@@ -69,6 +69,26 @@ func TestMirrorKnowsTopicsThatEveryoneMayRead(t *testing.T) {
 	})
 }
 
+func TestMirrorContinuesUntilTheFirstTopicACL(t *testing.T) {
+	withSettings(t, "", "", func(source, target *harness.Site) {
+		source.Create("t", 1)
+		target.MirrorFrom(source, nil)
+		target.AwaitCaughtUp()
+		source.RestartWith(harness.WithSuperUser)
+		source.ChangeACLs(true, "Allow a Read Group g")
+		source.Write("t", "public")
+		time.Sleep(time.Minute)
+		target.Want("records", target.Committed("t"), "public")
+		target.WantHealth(1, true, "")
+
+		source.ChangeACLs(true, "Allow a Read Topic other")
+		source.Write("t", "secret")
+		time.Sleep(time.Minute)
+		target.Want("records", target.Committed("t"), "public")
+		target.WantProblem("set authorizer.class.name")
+	})
+}
+
 func TestMirrorWithholdsRecordsAfterADeny(t *testing.T) {
 	withSettings(t, harness.WithSuperUser, harness.WithSuperUser, func(source, target *harness.Site) {
 		source.ChangeACLs(true, readsAll)
@@ -126,7 +146,7 @@ func TestDenyArrivesBeforeTheNextRecord(t *testing.T) {
 func TestFailbackGivesNoMoreReaders(t *testing.T) {
 	withSettings(t, harness.WithSuperUser, harness.WithSuperUser, func(primary, standby *harness.Site) {
 		const reader = "Allow a Read Topic t"
-		primary.ChangeACLs(true, reader)
+		primary.ChangeACLs(true, reader, "Allow b Read Topic other") // without any topic ACL, the standby would count as open
 		primary.Create("t", 1)
 		standby.MirrorFrom(primary, copyAccess)
 		standby.AwaitCaughtUp()

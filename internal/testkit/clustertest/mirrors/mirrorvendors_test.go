@@ -59,10 +59,7 @@ func TestMirrorOfOtherVendors(t *testing.T) {
 				source.Write("t", strings.Fields("a b c d e f g h i")...)
 				source.Write("c", "a=1")
 				source.CommitAt("g", "t", 2)
-				plan := target.MirrorFrom(source, func(d *mirroring.Definition) {
-					throughProxy(d)
-					d.AllowWiderAccess = v.versions[kmsg.DescribeACLs] == absent // its readers are unknown
-				})
+				plan := target.MirrorFrom(source, throughProxy)
 				target.Want("plan", []any{len(plan.Topics), strings.Contains(fmt.Sprint(plan.Warnings), "vendor's own")}, []any{2, v.ownTopics != nil})
 				target.AwaitCaughtUp()
 
