@@ -128,7 +128,7 @@ its address (docs/testing-with-gregor.md). Under systemd, use Type=notify (docs/
 	bindEnvironment(cmd, "cluster-file", launch.ClusterFileVariable)
 	f.IntVar(&s.nodes, "cluster", 0, "run a test cluster of `N` nodes in this process; each node uses two ports")
 	f.StringVar(&s.join, "join", "", "join a cluster as a broker, given a comma-separated list of controllers as `host:port`; sets controller.quorum.bootstrap.servers")
-	f.StringArrayVar(&o.AddSCRAM, "add-scram", nil, "SCRAM `credential` to create if the cluster has no user for its mechanism, as SCRAM-SHA-256=[name=alice,password=secret]; @FILE reads one per line and keeps passwords out of the process list")
+	f.StringArrayVar(&o.AddSCRAM, "add-scram", nil, "SCRAM `credential` to create if the cluster has no user for its mechanism and has not removed it, as SCRAM-SHA-256=[name=alice,password=secret]; @FILE reads one per line and keeps passwords out of the process list")
 	f.StringVar(&s.jaasFile, "jaas-file", "", "JAAS `file` with a KafkaServer section; sets "+sasl.JAASFileKey+" (default: -Djava.security.auth.login.config in KAFKA_OPTS)")
 	cmd.MarkFlagsMutuallyExclusive("cluster", "join")
 	cmd.MarkFlagsMutuallyExclusive("cluster", "node-id")

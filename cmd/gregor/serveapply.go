@@ -94,7 +94,8 @@ func (f *startupFile) apply(ctx context.Context) error {
 		return fmt.Errorf("%w\nthe node connects to its inter-broker listener, with the client properties file that GREGOR_COMMAND_CONFIG names", err)
 	}
 	defer client.Close()
-	plan, err := manifest.NewPlan(ctx, client, file, manifest.Options{KeepPartitions: true, KeepChangedPasswords: true})
+	node := (*f.contact.Load())().Node
+	plan, err := manifest.NewPlan(ctx, client, file, manifest.Options{KeepPartitions: true, KeepChangedPasswords: true, StartupOf: &node})
 	if err != nil {
 		return err
 	}

@@ -25,7 +25,7 @@ credential for the mechanism that it uses. The first user of a cluster comes fro
 "gregor serve --add-scram". gregor's own commands take --user, --tls and -X, or a file in --command-config.`
 	var file string
 	var iterations int32
-	var endSessions bool
+	var endSessions, force bool
 	mechanisms := mechanismFlag{scram.SHA256, scram.SHA512}
 	add := &cobra.Command{
 		Use: "add USER", Short: "Add a user, or change a user's password", Args: cobra.ExactArgs(1),
@@ -54,6 +54,11 @@ If the old password has leaked, use --end-sessions. Setting the same password ag
 			return nil, usagef("%s has the password of --user, but here --password-file is the new password of %q; "+
 				"name another file, or pass the new password on standard input", file, c.args[0])
 		}
+		if !force {
+			if err := c.client.CheckSetPassword(c.ctx, c.args[0], security.Hide(password), mechanisms, endSessions); err != nil {
+				return nil, offerForce(err)
+			}
+		}
 		if endSessions {
 			return c.client.SetPasswordAndEndSessions(c.ctx, c.args[0], security.Hide(password), mechanisms, iterations)
 		}
@@ -71,24 +76,42 @@ If the old password has leaked, use --end-sessions. Setting the same password ag
 		Use: "remove USER", Short: "Remove a user, close its connections and remove its delegation tokens; its ACLs remain", Args: cobra.ExactArgs(1),
 		Example: "  gregor users remove alice",
 	}, func(c *call) error {
+		if !force {
+			if err := c.client.CheckRemoveUser(c.ctx, c.args[0], mechanisms); err != nil {
+				return offerForce(err)
+			}
+		}
 		if warning := c.client.LastUserWarning(c.ctx, c.args[0], mechanisms); warning != "" {
 			fmt.Fprintln(c.cmd.ErrOrStderr(), "warning:", warning)
 		}
 		return destructive(render.Changes, func(c *call) ([]admin.Change, error) {
 			list, err := c.client.PreviewRemoveUser(c.ctx, c.args[0], mechanisms)
-			mechanisms = previewed(mechanisms, list, func(change admin.Change, m scram.Mechanism) bool { return strings.HasPrefix(*change.Old, m.String()) })
+			shown := previewed(mechanisms, list, func(change admin.Change, m scram.Mechanism) bool { return strings.HasPrefix(*change.Old, m.String()) })
+			if onlyTokens := list != nil && len(shown) == 0; !onlyTokens {
+				mechanisms = shown
+			}
 			return list, err
 		}, show(render.RemovedCredentials, func(c *call) ([]admin.Credential, error) { return c.client.RemoveUser(c.ctx, c.args[0], mechanisms) }))(c)
 	})
 	addChangeFlags(remove)
+	add.Flags().Var(&mechanisms, "mechanism", "set the credential for this mechanism; a changed password also replaces that of the user's other credential")
+	remove.Flags().Var(&mechanisms, "mechanism", "remove only the credential for this mechanism")
 	for _, sub := range []*cobra.Command{add, remove} {
-		sub.Flags().Var(&mechanisms, "mechanism", "change only the credential for this mechanism")
+		sub.Flags().BoolVar(&force, "force", false, "make the change even if the nodes log in to each other as this user, which stops replication")
 	}
 	f.add(&cobra.Command{
 		Use: "list [USER...]", Short: "List users and their SCRAM mechanisms", Args: cobra.ArbitraryArgs,
 		Example: "  gregor users list",
 	}, show(render.Users, func(c *call) ([]admin.Credential, error) { return c.client.ListUsers(c.ctx, c.args...) }))
 	return f.Command
+}
+
+// offerForce adds the flag that overrides admin.ErrNodeUser to that error.
+func offerForce(err error) error {
+	if errors.Is(err, admin.ErrNodeUser) {
+		return fmt.Errorf("%w, or add --force", err)
+	}
+	return err
 }
 
 // givesAwayPassword reports whether "users add" would give the password of --user to another user. That mistake is easy,

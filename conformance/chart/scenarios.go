@@ -164,7 +164,7 @@ func securityChanges(c *cluster) {
 	c.awaitGregor("topics list", "old")
 	c.upgrade(`--set 'config.sasl\.enabled\.mechanisms=SCRAM-SHA-512'`)
 
-	c.sh("echo changed | kubectl exec -i gregor-0 -- gregor users add node")
+	c.sh("echo changed | kubectl exec -i gregor-0 -- gregor users add node --force")
 	c.setUsers(map[string]string{"admin": awkward + "admin", "node": "changed", "app": awkward + "app"})
 	c.follow("Restart all pods at once")
 	c.settle(3)

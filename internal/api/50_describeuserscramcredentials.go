@@ -65,9 +65,26 @@ func (s *Server) comparePassword(img *metadata.Image, result *kmsg.DescribeUserS
 			Salt:      stored.Salt,
 			Matches:   hmac.Equal(stored.StoredKey, storedKey),
 			RolloutMs: s.Config().Milliseconds("gregor.sasl.password.rollout.ms").Milliseconds(),
+
+			UsedByNode: s.logsInWith(stored),
 		})
 		info.UnknownTags.Set(extension.ComparePasswordTag, value)
 	}
+}
+
+// logsInWith reports whether this node logs in to other nodes with a credential. It does not if it has another password,
+// so nothing hinders an operator from setting the node's password again.
+func (s *Server) logsInWith(stored *metadata.UserScramCredentialRecord) bool {
+	if s.NodePassword == nil {
+		return false
+	}
+	m := scram.Mechanism(stored.Mechanism)
+	password, found := s.NodePassword(stored.Name, m)
+	if !found {
+		return false
+	}
+	salted, err := m.Salt(password, stored.Salt, int(stored.Iterations))
+	return err == nil && hmac.Equal(m.Credential(salted, stored.Salt, int(stored.Iterations)).StoredKey, stored.StoredKey)
 }
 
 func checkSCRAMUser(user string, times, credentials int) error {

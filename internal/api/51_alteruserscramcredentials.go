@@ -2,9 +2,11 @@ package api
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/controller"
@@ -18,6 +20,9 @@ import (
 // alterUserSCRAM sets and removes SCRAM credentials. The response has one result per user, even if the request names a
 // user several times.
 func (s *Server) alterUserSCRAM(ctx context.Context, r *Request, req *kmsg.AlterUserSCRAMCredentialsRequest) (*kmsg.AlterUserSCRAMCredentialsResponse, error) {
+	if value, found := extension.Find(&req.UnknownTags, extension.AppliedTag); found {
+		return s.storeApplied(ctx, r, value), nil
+	}
 	changes := userChanges(req)
 	users, err := []controller.ChangedUser(nil), s.require(r, acl.Alter, acl.Cluster, acl.ClusterName)
 	if err == nil {
@@ -38,6 +43,9 @@ func (s *Server) alterUserSCRAM(ctx context.Context, r *Request, req *kmsg.Alter
 		}
 		if u.Err == nil && u.EndSessions {
 			what = "SCRAM credential set, and its sessions and the user's delegation tokens ended"
+			if u.Remove {
+				what = "delegation tokens of a user removed"
+			}
 			result.UnknownTags.Set(extension.EndSessionsTag, nil)
 		}
 		resp.Results = append(resp.Results, result)
@@ -48,10 +56,31 @@ func (s *Server) alterUserSCRAM(ctx context.Context, r *Request, req *kmsg.Alter
 	return resp, nil
 }
 
+// storeApplied serves extension.AppliedTag. An error is the result of a user without a name.
+func (s *Server) storeApplied(ctx context.Context, r *Request, value []byte) *kmsg.AlterUserSCRAMCredentialsResponse {
+	var change extension.AppliedRequest
+	var items []string
+	err := s.require(r, acl.Alter, acl.Cluster, acl.ClusterName)
+	if err == nil && json.Unmarshal(value, &change) != nil {
+		err = errcode.New(kerr.InvalidRequest, "The list of applied users and ACLs is malformed.")
+	}
+	if err == nil {
+		items, err = s.Controller.StoreApplied(ctx, change)
+	}
+	resp := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()
+	if err != nil {
+		resp.Results = []kmsg.AlterUserSCRAMCredentialsResponseResult{{ErrorCode: errcode.Of(err), ErrorMessage: errcode.Message(err)}}
+		return resp
+	}
+	resp.UnknownTags.Set(extension.AppliedTag, []byte(strings.Join(items, " ")))
+	return resp
+}
+
 func userChanges(req *kmsg.AlterUserSCRAMCredentialsRequest) []controller.UserChange {
 	changes := make([]controller.UserChange, 0, len(req.Deletions)+len(req.Upsertions))
 	for _, d := range req.Deletions {
-		changes = append(changes, controller.UserChange{Name: d.Name, Mechanism: scram.Mechanism(d.Mechanism), Remove: true})
+		_, endSessions := extension.Find(&d.UnknownTags, extension.EndSessionsTag)
+		changes = append(changes, controller.UserChange{Name: d.Name, Mechanism: scram.Mechanism(d.Mechanism), Remove: true, EndSessions: endSessions})
 	}
 	for _, u := range req.Upsertions {
 		_, endSessions := extension.Find(&u.UnknownTags, extension.EndSessionsTag)

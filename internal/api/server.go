@@ -42,6 +42,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/security/scram"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/support/memlimit"
 	"github.com/gregor-kafka/gregor/internal/support/parallel"
@@ -59,6 +60,9 @@ type Deps struct {
 	ClusterID string
 	Config    func() *config.Broker  // the current static and dynamic configuration
 	Metadata  func() *metadata.Image // this node's current metadata
+
+	// NodePassword returns the password with which this node logs in to other nodes as a SCRAM user. It may be nil.
+	NodePassword func(user string, m scram.Mechanism) (_ security.Secret, found bool)
 
 	ReadOnly bool // records and administrative changes are rejected
 
@@ -159,6 +163,7 @@ type Controller interface {
 	CreateACLs(ctx context.Context, list []acl.Binding) ([]controller.ACLResult, error)
 	DeleteACLs(ctx context.Context, filters []acl.Filter) ([][]acl.Binding, error)
 	UnregisterBroker(ctx context.Context, broker int32) error
+	StoreApplied(ctx context.Context, req extension.AppliedRequest) ([]string, error)
 	AlterUsers(ctx context.Context, changes []controller.UserChange) ([]controller.ChangedUser, error)
 	CreateToken(ctx context.Context, t controller.Token, lifetimeMs int64) (*controller.Token, error)
 	ChangeToken(ctx context.Context, change controller.TokenChange) (*controller.Token, error)

@@ -83,6 +83,8 @@ func (b *Broker) newAPI() *api.Server {
 		ConversionMemory: budget.ConversionShare.Of(b.env.Memory()),
 		TelemetryMemory:  budget.TelemetryShare.Of(b.env.Memory()),
 
+		NodePassword: b.channels.NodePassword,
+
 		Holds:      b.serveHolds,
 		Health:     b.describeHealth,
 		TimeSeries: b.sampler.Report,

@@ -59,7 +59,10 @@ func (b *Broker) startQuorum(_ context.Context, c *config.Broker) error {
 		b.controller = b.joinQuorum(c, control)
 	}
 	b.topicCreator = rpc.NewTopicCreator(b.controller, rpc.ControllerWait(b.mode.Clustered()), b.logger)
-	b.firstUsers.Offer(firstusers.Options{Mode: b.mode, Quorum: q, Controller: control, Member: b.member, Logger: b.logger}, &b.started)
+	b.firstUsers.Offer(firstusers.Options{
+		Mode: b.mode, Quorum: q, Controller: control, Member: b.member, Logger: b.logger,
+		SuperUsers: c.SuperUsers(), OnlyLogins: b.channels.OnlySCRAM(c),
+	}, &b.started)
 	return nil
 }
 

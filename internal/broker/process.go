@@ -75,6 +75,7 @@ type ClusterFile interface {
 
 // A Contact says how a client in a broker's process reaches the cluster.
 type Contact struct {
+	Node    int32
 	Address string // of the inter-broker listener
 	Tunnel  bool   // this is the only broker, so the client need not use an advertised address, which may work only from outside
 }
@@ -90,7 +91,7 @@ func (b *Broker) reportServing(c *config.Broker) {
 	if security.Protocol(l.Endpoint.SecurityProtocol).TLS() { // the certificate has the advertised name
 		address = l.Advertised()
 	}
-	b.process.Serving(func() Contact { return Contact{address, len(b.quorum.Image().Brokers()) == 1} })
+	b.process.Serving(func() Contact { return Contact{b.logs.NodeID(), address, len(b.quorum.Image().Brokers()) == 1} })
 }
 
 // pending returns the problem of Process.Pending, if any.

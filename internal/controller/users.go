@@ -20,6 +20,7 @@ type UserChange struct {
 	Remove    bool
 
 	// EndSessions removes the old credential before the new one is set, and removes the user's delegation tokens.
+	// With Remove, it removes the tokens of a name that has no credential.
 	EndSessions bool
 
 	Iterations     int
@@ -51,24 +52,6 @@ func (c *Controller) AlterUsers(ctx context.Context, changes []UserChange) ([]Ch
 	return decide(ctx, c, false,
 		func(img *metadata.Image, _ decisionContext) ([]metadata.Record, []ChangedUser, error) {
 			return alterUsers(img, changes)
-		})
-}
-
-// AddFirstUsers adds the users whose mechanism has no credential in the cluster, and returns them. It never replaces a
-// credential, and adds nothing to a cluster that has users for the mechanism.
-func (c *Controller) AddFirstUsers(ctx context.Context, users []scram.User) ([]scram.User, error) {
-	return decide(ctx, c, false,
-		func(img *metadata.Image, _ decisionContext) (records []metadata.Record, added []scram.User, _ error) {
-			if img.Feature(metadata.MetadataVersion) < metadata.Level3_5IV2 {
-				return nil, nil, reject(UnsupportedVersion, "The current metadata.version does not support SCRAM")
-			}
-			for _, u := range users {
-				if !HasUsers(img, u.Mechanism) {
-					records = append(records, UserRecord(u.Name, u.Mechanism, u.Credential))
-					added = append(added, u)
-				}
-			}
-			return records, added, nil
 		})
 }
 
@@ -135,6 +118,15 @@ func (c *UserChange) revokesTokens(img *metadata.Image) bool {
 	return removesUser || c.EndSessions
 }
 
+// removesOnlyTokens reports whether a change removes the tokens that a name without any credential still has.
+func (c *UserChange) removesOnlyTokens(img *metadata.Image) bool {
+	exists := hasCredential(img, c.Name, scram.SHA256) || hasCredential(img, c.Name, scram.SHA512)
+	if !c.Remove || !c.EndSessions || exists {
+		return false
+	}
+	return removeTokensOf(img, map[string]bool{string(security.User(c.Name)): true}) != nil
+}
+
 func (c *UserChange) check(img *metadata.Image) error {
 	switch {
 	case img.Feature(metadata.MetadataVersion) < metadata.Level3_5IV2:
@@ -143,6 +135,7 @@ func (c *UserChange) check(img *metadata.Image) error {
 		return reject(UnacceptableCredential, "Username must not be empty")
 	case !c.Mechanism.Valid():
 		return reject(UnsupportedSASLMechanism, "Unknown SCRAM mechanism")
+	case c.removesOnlyTokens(img):
 	case c.Remove && !hasCredential(img, c.Name, c.Mechanism):
 		return reject(ResourceNotFound, "Attempt to delete a user credential that does not exist")
 	case c.Remove:

@@ -45,5 +45,6 @@
 //
 //	mirrorstate, registrystate, undeletestate  what the metadata stores for these features
 //	accessstate                                how each broker protects its records
+//	applied                                    the users and ACLs that startups have given to the cluster
 //	gen, fieldtable                            the generator of the records, and the parser of their definitions
 package metadata

@@ -32,6 +32,9 @@ type Dialer struct {
 type credentials struct {
 	mechanism.Mechanism
 	err error
+
+	user     string // "" unless the mechanism has a user and a password
+	password security.Secret
 }
 
 // makeDialers sets up the dialers to brokers and to controllers.
@@ -75,7 +78,8 @@ func (cs *Set) secureDialer(ctx context.Context, c *config.Broker, d *Dialer, li
 func (d *Dialer) configure(c config.Channel) {
 	m, err := sasl.NewClient(c, d.mechanism, d.env)
 	if old := d.credentials.Load(); err == nil || old == nil {
-		d.credentials.Store(&credentials{m, err})
+		user, password := sasl.ClientLogin(c, d.mechanism, d.env)
+		d.credentials.Store(&credentials{m, err, user, password})
 	} else if old.err == nil {
 		d.channel.logger.Warn("the new SASL configuration has no usable credentials: this node keeps the previous ones for connections to other nodes", "err", err)
 	}

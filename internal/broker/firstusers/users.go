@@ -26,8 +26,8 @@ const (
 )
 
 // Users are the users of --add-scram. They are part of the first records of a new cluster. An existing cluster
-// gets them from its active controller, and only for a mechanism that has no user, so that a restart does not bring back
-// a user who was replaced by another.
+// gets them from its active controller, and only for a mechanism that has no user. A user who was removed returns only
+// if no client can log in. See controller.FirstUsers.
 type Users struct {
 	list []scram.User
 	opts Options // set by Offer
@@ -40,6 +40,10 @@ type Options struct {
 	Controller *controller.Controller // this node's own
 	Member     *member.Member         // nil on a standalone node
 	Logger     *slog.Logger
+
+	// See controller.FirstUsers.
+	SuperUsers []string
+	OnlyLogins []scram.Mechanism
 }
 
 // Parse reads users in the syntax of kafka-storage format --add-scram.
@@ -66,8 +70,8 @@ func (f *Users) Records() (records []metadata.Record) {
 // hasOwnController reports whether this node can become the active controller.
 func (f *Users) hasOwnController() bool { return !f.opts.Mode.Clustered() || f.opts.Mode.Controller() }
 
-// Offer adds the first users when this node is the active controller. It gives up for a mechanism once the
-// cluster has a user for it, so a later election adds nothing. It runs concurrently with the rest of the startup, which
+// Offer adds the first users when this node is the active controller. It gives up once the
+// cluster knows them and lacks none, so a later election adds nothing. It runs concurrently with the rest of the startup, which
 // can depend on those users.
 func (f *Users) Offer(o Options, started *component.Stack) {
 	f.opts = o
@@ -75,23 +79,36 @@ func (f *Users) Offer(o Options, started *component.Stack) {
 		return
 	}
 	started.Background("first users", func(ctx context.Context) {
-		for pending := slices.Clone(f.list); len(pending) > 0 && backoff.Sleep(ctx, firstUsersInterval) == nil; {
-			f.add(ctx, pending)
-			if img := f.opts.Quorum.Image(); f.opts.Member.IsRegistered(img) { // an older image can have users that were removed
-				pending = slices.DeleteFunc(pending, func(u scram.User) bool { return controller.HasUsers(img, u.Mechanism) })
+		for backoff.Sleep(ctx, firstUsersInterval) == nil {
+			f.add(ctx)
+			img := f.opts.Quorum.Image()
+			isCurrent := f.opts.Member.IsRegistered(img) // an older image can have users that were removed
+			if isCurrent && f.settled(img) {
+				return
 			}
 		}
 	})
 }
 
+func (f *Users) offer() controller.FirstUsers {
+	return controller.FirstUsers{Users: f.list, SuperUsers: f.opts.SuperUsers, OnlyLogins: f.opts.OnlyLogins}
+}
+
+// settled reports whether the offer would change nothing.
+func (f *Users) settled(img *metadata.Image) bool {
+	offer := f.offer()
+	hasNew := slices.ContainsFunc(f.list, func(u scram.User) bool { return !offer.Known(img, u) })
+	return !hasNew && offer.Missing(img) == nil
+}
+
 // add does nothing unless this node is the active controller of a cluster that supports SCRAM.
-func (f *Users) add(ctx context.Context, users []scram.User) {
-	if len(users) == 0 || !f.opts.Quorum.Leads() || f.opts.Quorum.Image().Feature(metadata.MetadataVersion) < metadata.Level3_5IV2 {
+func (f *Users) add(ctx context.Context) {
+	if len(f.list) == 0 || !f.opts.Quorum.Leads() || f.opts.Quorum.Image().Feature(metadata.MetadataVersion) < metadata.Level3_5IV2 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, firstUsersTimeout)
 	defer cancel()
-	added, err := f.opts.Controller.AddFirstUsers(ctx, users)
+	added, err := f.opts.Controller.AddFirstUsers(ctx, f.offer())
 	if err != nil {
 		f.opts.Logger.Info("cannot add the users of --add-scram now", "err", err)
 		return
@@ -104,7 +121,7 @@ func (f *Users) add(ctx context.Context, users []scram.User) {
 // Check is the last step of startup. It adds the first users if it can, and logs those that are missing. Users
 // that exist are not logged, so the same command line can be used for every startup.
 func (f *Users) Check(ctx context.Context) {
-	f.add(ctx, f.list)
+	f.add(ctx)
 	img := f.opts.Quorum.Image()
 	for _, u := range f.list {
 		warn := func(what, remedy string) {
@@ -116,6 +133,8 @@ func (f *Users) Check(ctx context.Context) {
 			warn("--add-scram has no effect because the cluster's metadata.version does not support SCRAM", "upgrade metadata.version to 3.5-IV2 or higher")
 		case controller.HasUsers(img, u.Mechanism):
 			warn("--add-scram has no effect because the cluster already has users", lockedOutRemedy)
+		case f.offer().Known(img, u) && !slices.ContainsFunc(f.offer().Missing(img), func(m scram.User) bool { return m.Name == u.Name }):
+			warn("--add-scram has no effect because the user was removed", lockedOutRemedy)
 		case f.hasOwnController():
 			warn("--add-scram takes effect when this node becomes the active controller", "restart the other controllers with --add-scram too")
 		default:

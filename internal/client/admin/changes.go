@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
@@ -127,6 +128,14 @@ func (c *Client) PreviewRemoveACLs(ctx context.Context, bindings []acl.Binding) 
 // PreviewRemoveUser returns the credentials that RemoveUser would delete.
 func (c *Client) PreviewRemoveUser(ctx context.Context, user string, mechanisms []scram.Mechanism) (list []Change, _ error) {
 	credentials, err := c.ListUsers(ctx, user)
+	if errors.Is(err, kerr.ResourceNotFound) && len(mechanisms) > 1 {
+		for _, t := range c.tokensOf(ctx, user) {
+			list = append(list, deletion("user "+user, "delegation token "+t.ID))
+		}
+		if list != nil {
+			return list, nil
+		}
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -85,7 +85,8 @@ func describePassword(ctx context.Context, broker kmsg.Requestor, user string, s
 
 // SetPassword creates or replaces a user's credential for each mechanism, and returns the credentials that it set. The
 // sessions of a replaced credential end after the brokers' rollout time. A credential that already has the password keeps
-// its salt, and so its sessions. If iterations is 0, a credential keeps its count, and a new one gets the minimum.
+// its salt, and so its sessions. If iterations is 0, a credential keeps its count, and a new one gets the minimum. It may set
+// more mechanisms than it is given; see AffectedMechanisms.
 func (c *Client) SetPassword(ctx context.Context, user string, password security.Secret, mechanisms []scram.Mechanism, iterations int32) ([]Credential, error) {
 	return c.setPassword(ctx, passwordChange{user: user, password: password, iterations: iterations}, mechanisms)
 }
@@ -108,6 +109,21 @@ type passwordChange struct {
 	endSessions bool
 }
 
+// AffectedMechanisms returns the mechanisms that get a password which is set for the chosen ones. If that replaces a
+// password or ends the sessions, they include the user's other credential, because the old password would stay valid there.
+// That one is first, so that the same call finishes the change after a failure.
+func AffectedMechanisms(stored map[scram.Mechanism]StoredPassword, chosen []scram.Mechanism, endSessions bool) (all []scram.Mechanism) {
+	differs := func(m scram.Mechanism) bool { return stored[m].Iterations > 0 && !stored[m].Matches }
+	replaces := slices.ContainsFunc(chosen, differs)
+	for _, m := range []scram.Mechanism{scram.SHA256, scram.SHA512} {
+		isOther := stored[m].Iterations > 0 && !slices.Contains(chosen, m)
+		if isOther && (endSessions || replaces && differs(m)) {
+			all = append(all, m)
+		}
+	}
+	return append(all, chosen...)
+}
+
 // setPassword sends one request per mechanism, because a request may name a user only once.
 func (c *Client) setPassword(ctx context.Context, change passwordChange, mechanisms []scram.Mechanism) (set []Credential, _ error) {
 	if err := CheckIterations(cmp.Or(change.iterations, scram.IterationsMin)); err != nil {
@@ -118,8 +134,12 @@ func (c *Client) setPassword(ctx context.Context, change passwordChange, mechani
 		return nil, err
 	}
 	salts := map[scram.Mechanism][]byte{}
-	for _, m := range c.ownMechanismLast(ctx, change.user, mechanisms) {
-		credential, salt, err := c.upsert(ctx, change, m, stored[m])
+	for _, m := range c.ownMechanismLast(ctx, change.user, AffectedMechanisms(stored, mechanisms, change.endSessions)) {
+		one := change
+		if !slices.Contains(mechanisms, m) {
+			one.iterations = 0
+		}
+		credential, salt, err := c.upsert(ctx, one, m, stored[m])
 		if err != nil {
 			return set, err
 		}

@@ -94,7 +94,7 @@ func TestChangeUsers(t *testing.T) {
 		f.trySignIn("carol", password, "method", "SCRAM-SHA-512").redirectsTo("./")
 
 		f.cookie = administrator
-		post("set-user", append(valid, "mechanism", "SCRAM-SHA-256")...).shows("password, 4096 iterations new password", "keeps the old password for SCRAM-SHA-512")
+		post("set-user", append(valid, "mechanism", "SCRAM-SHA-256")...).shows("password, 4096 iterations new password", "also replaces the one for SCRAM-SHA-512")
 		post("remove-user", "user", "dave").hasStatus(http.StatusBadRequest)
 		digest = post("remove-user", "user", "carol", "mechanism", "SCRAM-SHA-512").shows("is the last user of SCRAM-SHA-512").changeDigest()
 		post("remove-user", "digest", digest).shows("Removed 1 credential of user carol")

@@ -93,6 +93,9 @@ func planSetUser(r *request, in changeInput, _ any) (*changePlan, error) {
 	if err != nil && !errors.Is(err, kerr.ResourceNotFound) {
 		return nil, err
 	}
+	if err := r.client.CheckSetPassword(r.ctx, u.name, security.Hide(password), u.mechanisms, false); err != nil {
+		return nil, blameField("user", err)
+	}
 	if iterations != scram.IterationsMin {
 		u.flags = append(u.flags, "--iterations", strconv.FormatInt(iterations, 10))
 	}
@@ -120,7 +123,11 @@ func planSetUser(r *request, in changeInput, _ any) (*changePlan, error) {
 		plan.Changes = append(plan.Changes, change)
 	}
 	for _, c := range existing {
-		if !u.has(c.Mechanism) {
+		switch {
+		case u.has(c.Mechanism):
+		case len(existing) > 1:
+			plan.Warnings = append(plan.Warnings, "A changed password also replaces the one for "+c.Mechanism+".")
+		default:
 			plan.Warnings = append(plan.Warnings, "The user keeps the old password for "+c.Mechanism+".")
 		}
 	}
@@ -140,6 +147,9 @@ func planRemoveUser(r *request, in changeInput, _ any) (*changePlan, error) {
 		return nil, err
 	}
 	changes, err := r.client.PreviewRemoveUser(r.ctx, u.name, u.mechanisms)
+	if err == nil {
+		err = r.client.CheckRemoveUser(r.ctx, u.name, u.mechanisms)
+	}
 	if err != nil {
 		return nil, blameField("user", err)
 	}
@@ -150,6 +160,9 @@ func planRemoveUser(r *request, in changeInput, _ any) (*changePlan, error) {
 			removed, err := r.client.RemoveUser(ctx, u.name, u.mechanisms)
 			if err != nil && len(removed) > 0 {
 				err = fmt.Errorf("only the credential for %s was removed: %w", removed[0].Mechanism, err)
+			}
+			if len(removed) == 1 && removed[0].OnlyTokens {
+				return changeResult{"Removed the delegation tokens of user " + u.name + ".", "users", "Open the users"}, err
 			}
 			return changeResult{fmt.Sprintf("Removed %s of user %s.", plural(int64(len(removed)), "credential"), u.name), "users", "Open the users"}, err
 		},

@@ -17,6 +17,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metadata/accessstate"
+	"github.com/gregor-kafka/gregor/internal/metadata/applied"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
@@ -157,7 +158,8 @@ func (p *plan) buildImage() (*metadata.Image, error) {
 				p.warnf("the config %s was skipped, so that the new cluster protects its internal topics", r.Name)
 				continue
 			}
-			if r.ResourceType == metadata.ResourceBroker && r.ResourceName != "" && r.Name != extension.RegistryProgressKey { // such as listeners and key stores
+			ofCluster := r.Name == extension.RegistryProgressKey || applied.IsKey(r.Name)
+			if r.ResourceType == metadata.ResourceBroker && r.ResourceName != "" && !ofCluster { // such as listeners and key stores
 				p.warnf("the config %s of broker %s was skipped, because it may not fit the new node", r.Name, r.ResourceName)
 				continue
 			}

@@ -8,6 +8,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/applied"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/quorum/suspension"
 )
@@ -18,7 +19,7 @@ func isOwnKey(key string) bool {
 	if inTable || key == extension.RegistryProgressKey {
 		return true
 	}
-	return suspension.IsKey(key) || lineage.IsDeletionKey(key)
+	return suspension.IsKey(key) || lineage.IsDeletionKey(key) || applied.IsKey(key)
 }
 
 // lostConfigs names the configs that other sets and that kept lacks or sets differently.

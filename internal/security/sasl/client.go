@@ -46,12 +46,21 @@ func NewClient(c config.Channel, mechanism string, w Env) (franzsasl.Mechanism, 
 // ClientPrincipal returns the principal that NewClient authenticates as. It returns "" if the server derives the
 // principal from a token or ticket.
 func ClientPrincipal(c config.Channel, mechanism string, w Env) security.Principal {
-	if mechanism == gssapiName || mechanism == oauthName {
+	user, _ := ClientLogin(c, mechanism, w)
+	if user == "" {
 		return ""
+	}
+	return security.User(user)
+}
+
+// ClientLogin returns the user and the password that NewClient authenticates with. The user is "" with a token or ticket.
+func ClientLogin(c config.Channel, mechanism string, w Env) (user string, password security.Secret) {
+	if mechanism == gssapiName || mechanism == oauthName {
+		return "", password
 	}
 	e, err := w.entryOf(c.OfMechanism(mechanism), mechanism, true)
 	if err != nil || strings.EqualFold(e.Option("tokenauth"), "true") {
-		return ""
+		return "", password
 	}
-	return security.User(e.Option("username"))
+	return e.Option("username"), security.Hide(e.Option("password"))
 }

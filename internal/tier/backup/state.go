@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metadata/accessstate"
+	"github.com/gregor-kafka/gregor/internal/metadata/applied"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/quorum/suspension"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
@@ -88,6 +89,9 @@ func MetadataOf(img *metadata.Image, withSecrets bool) (m Metadata) {
 				continue
 			}
 			if v.ResourceType == metadata.ResourceBroker && v.ResourceName == extension.MovesBroker { // a rebuilt cluster has no moves
+				continue
+			}
+			if !withSecrets && v.ResourceType == metadata.ResourceBroker && applied.IsKey(v.Name) { // the omitted users must not count as removed
 				continue
 			}
 			if !withSecrets && v.ResourceType == metadata.ResourceBroker && v.Name != extension.RegistryProgressKey && v.Value != nil &&

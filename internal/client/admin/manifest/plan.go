@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -20,6 +21,9 @@ type Options struct {
 
 	// KeepPartitions makes it only a warning if a topic has more partitions than the file says.
 	KeepPartitions bool
+
+	// StartupOf is the node whose startup applies the file, or nil. A startup adds no user or Allow ACL that was removed.
+	StartupOf *int32
 }
 
 // An Action is what happens to a resource.
@@ -49,8 +53,9 @@ type Plan struct {
 
 	Forecast *admin.Forecast `json:"forecast,omitempty"` // nil unless the changes of configs make topics keep less
 
-	steps []step
-	moves bool
+	steps  []step
+	moves  bool
+	finish func(context.Context) error // runs after the steps, even if one has failed; may be nil
 }
 
 // A step makes some changes of a plan.
@@ -69,12 +74,18 @@ type planner struct {
 	configs    []*admin.ConfigPlan
 	deletions  []step // come last, so that a failure deletes nothing
 	ownRemoval []step // removes the client's own credential; comes after them, because it ends the client's sessions
+
+	applied map[string]bool // the items that startups have applied; nil unless this is one
+	grants  []grant
 }
 
 // NewPlan compares a cluster with a file, and has the cluster validate the changes. It reads only the sections that the
 // file has, so the user needs no permissions for the others.
 func NewPlan(ctx context.Context, client *admin.Client, f *File, o Options) (*Plan, error) {
 	p := &planner{mistakes: mistakes{file: f.name}, client: client, manifest: f, options: o, plan: &Plan{Changes: []*Change{}, Unlisted: map[Kind]int{}}}
+	if err := p.readApplied(ctx); err != nil {
+		return nil, err
+	}
 	// Schemas are first, because some are checked only when they are registered.
 	// ACLs are last, because they can take away the permission for the other changes.
 	for _, section := range []struct {
@@ -97,6 +108,7 @@ func NewPlan(ctx context.Context, client *admin.Client, f *File, o Options) (*Pl
 		}
 	}
 	p.plan.Forecast = client.ForecastDeletions(ctx, p.configs...)
+	p.planStoreApplied()
 	p.plan.steps = slices.Concat(p.plan.steps, p.deletions, p.ownRemoval)
 	for _, s := range p.plan.steps {
 		p.plan.Changes = append(p.plan.Changes, s.changes...)
@@ -142,6 +154,14 @@ func (p *Plan) MovesReplicas() bool { return p.moves }
 
 // Apply makes the changes, and sets their field Done. It stops at the first failure.
 func (p *Plan) Apply(ctx context.Context, o admin.ReassignOptions) error {
+	err := p.runSteps(ctx, o)
+	if p.finish != nil {
+		return cmp.Or(err, p.finish(ctx))
+	}
+	return err
+}
+
+func (p *Plan) runSteps(ctx context.Context, o admin.ReassignOptions) error {
 	for _, s := range p.steps {
 		if err := s.run(ctx, o); err != nil {
 			return fmt.Errorf("%w\nthe file is applied only in part; run the command again to continue", err)

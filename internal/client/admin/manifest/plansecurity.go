@@ -3,6 +3,7 @@ package manifest
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -23,16 +24,15 @@ func (p *planner) users(ctx context.Context) error {
 		iterations[credentialID{c.User, c.Mechanism}] = c.Iterations
 	}
 	for _, u := range p.manifest.users {
+		for _, m := range u.mechanisms {
+			listed[credentialID{u.name, m.String()}] = true
+		}
 		stored, err := p.storedPasswords(ctx, u, iterations)
 		if err != nil {
 			return err
 		}
-		kept := p.keepsChangedPassword(u, stored)
-		for _, m := range u.mechanisms {
-			listed[credentialID{u.name, m.String()}] = true
-			if !kept {
-				p.credential(u, m, stored[m])
-			}
+		if err := p.user(ctx, u, stored); err != nil {
+			return err
 		}
 	}
 	for _, c := range credentials {
@@ -44,7 +44,54 @@ func (p *planner) users(ctx context.Context) error {
 	return nil
 }
 
+// user plans the credentials of a user. stored has those of the cluster.
+func (p *planner) user(ctx context.Context, u userSpec, stored map[scram.Mechanism]admin.StoredPassword) error {
+	removed := len(stored) == 0 && p.staysRemoved(userItem(u.name), fmt.Sprintf("user %q", u.name))
+	kept := removed || p.keepsChangedPassword(u, stored)
+	if len(stored) > 0 {
+		p.given(userItem(u.name), nil)
+	}
+	var changed []scram.Mechanism
+	for _, m := range u.mechanisms {
+		item := credentialItem(u.name, m)
+		exists := stored[m].Iterations > 0
+		if exists || kept && p.applied[item] {
+			p.given(item, nil)
+		}
+		if kept || !exists && p.staysRemoved(item, fmt.Sprintf("the %v credential of user %q", m, u.name)) {
+			continue
+		}
+		switch change := p.credential(u, m, stored[m]); {
+		case change == nil:
+		case exists:
+			changed = append(changed, m)
+		default:
+			p.given(item, change)
+			p.given(userItem(u.name), change)
+		}
+	}
+	if changed == nil {
+		return nil
+	}
+	for _, m := range admin.AffectedMechanisms(stored, changed, false) {
+		if !slices.Contains(u.mechanisms, m) && stored[m].Compared { // SetPassword changes it too, so the plan must show it
+			p.credential(userSpec{name: u.name, password: u.password, hasPassword: true}, m, stored[m])
+		}
+	}
+	if err := p.client.CheckSetPassword(ctx, u.name, u.password, changed, false); err != nil {
+		if !errors.Is(err, admin.ErrNodeUser) {
+			return err
+		}
+		p.add(u.line, err)
+	}
+	return nil
+}
+
 func (p *planner) pruneCredential(ctx context.Context, user string, m scram.Mechanism) {
+	if err := p.client.CheckRemoveUser(ctx, user, []scram.Mechanism{m}); err != nil {
+		p.addf(p.manifest.sections[Users], "--prune: %v, or list the user in the file", err)
+		return
+	}
 	remove := func(ctx context.Context) error {
 		_, err := p.client.RemoveUser(ctx, user, []scram.Mechanism{m})
 		return err
@@ -100,17 +147,17 @@ func hasAll(stored map[scram.Mechanism]admin.StoredPassword, mechanisms []scram.
 	return !slices.ContainsFunc(mechanisms, func(m scram.Mechanism) bool { return stored[m].Iterations == 0 })
 }
 
-// credential plans one credential of a user. stored is zero if the cluster does not have it.
-func (p *planner) credential(u userSpec, m scram.Mechanism, stored admin.StoredPassword) {
+// credential plans one credential of a user. stored is zero if the cluster does not have it. It returns the change, or nil.
+func (p *planner) credential(u userSpec, m scram.Mechanism, stored admin.StoredPassword) *Change {
 	old := stored.Iterations
 	iterations := cmp.Or(u.iterations, old, scram.IterationsMin)
 	change := &Change{Action: Alter, Kind: Users, Name: u.name, Detail: m.String()}
 	switch {
 	case old == iterations && (!u.hasPassword || p.options.KeepPasswords || stored.Matches):
-		return
+		return nil
 	case !u.hasPassword:
 		p.addf(u.line, "user %q needs passwordFile or passwordEnv, because the cluster has no %v credential with %d iterations for it", u.name, m, iterations)
-		return
+		return nil
 	case old == 0:
 		change.Action = Create
 	case old != iterations:
@@ -127,6 +174,7 @@ func (p *planner) credential(u userSpec, m scram.Mechanism, stored admin.StoredP
 		_, err := p.client.SetPassword(ctx, u.name, u.password, []scram.Mechanism{m}, iterations)
 		return err
 	}, change)
+	return change
 }
 
 func (p *planner) acls(ctx context.Context) error {
@@ -145,13 +193,23 @@ func (p *planner) acls(ctx context.Context) error {
 	var added []acl.Binding
 	var changes []*Change
 	for _, a := range p.manifest.acls {
-		if !exists[a.Binding] && !listed[a.Binding] {
-			added, changes = append(added, a.Binding), append(changes, &Change{Action: Create, Kind: ACLs, Name: a.Binding.String()})
+		allows := a.Permission == acl.Allow // a Deny ACL that returns gives nobody access
+		repeated := listed[a.Binding]
+		listed[a.Binding] = true
+		if repeated || allows && !exists[a.Binding] && p.staysRemoved(aclItem(a.Binding), "the ACL "+a.Binding.String()) {
+			continue
+		}
+		var creation *Change
+		if !exists[a.Binding] {
+			creation = &Change{Action: Create, Kind: ACLs, Name: a.Binding.String()}
+			added, changes = append(added, a.Binding), append(changes, creation)
 			if !acl.CanMatch(a.Host) {
 				p.plan.Warnings = append(p.plan.Warnings, fmt.Sprintf("the ACL for the host %q applies to no client, because that is not an IP address or CIDR block", a.Host))
 			}
 		}
-		listed[a.Binding] = true
+		if allows {
+			p.given(aclItem(a.Binding), creation)
+		}
 	}
 	if added != nil {
 		p.do(func(ctx context.Context) error { return p.client.AddACLs(ctx, added) }, changes...)

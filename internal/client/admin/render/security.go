@@ -71,7 +71,12 @@ func SetCredentials(list []admin.Credential) string {
 
 // RemovedCredentials returns one line per credential.
 func RemovedCredentials(list []admin.Credential) string {
-	return lines(list, func(c admin.Credential) string { return fmt.Sprintf("removed %s of %q", c.Mechanism, c.User) })
+	return lines(list, func(c admin.Credential) string {
+		if c.OnlyTokens {
+			return fmt.Sprintf("removed the delegation tokens of %q, who has no SCRAM credential", c.User)
+		}
+		return fmt.Sprintf("removed %s of %q", c.Mechanism, c.User)
+	})
 }
 
 // Tokens returns a table with one row per delegation token.
