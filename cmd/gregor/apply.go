@@ -10,15 +10,17 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/manifest"
+	"github.com/gregor-kafka/gregor/internal/metadata/applied"
 	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )
 
 type applyFlags struct {
 	manifest.Options
-	path     string
-	prune    []string
-	throttle uint64
-	file     *manifest.File
+	path        string
+	prune       []string
+	throttle    uint64
+	keepRemoved bool
+	file        *manifest.File
 }
 
 func applyCommand() *cobra.Command {
@@ -49,6 +51,7 @@ then nothing is changed. What the file does not list is kept, unless --prune nam
 	f.StringVarP(&o.path, "file", "f", "", "the YAML `file`, or - for standard input")
 	f.StringSliceVar(&o.prune, "prune", nil, "delete these `kinds` if the file does not list them: topics, configs, users, acls, quotas or all")
 	f.BoolVar(&o.KeepPasswords, "keep-passwords", false, "do not change the passwords of existing users")
+	f.BoolVar(&o.keepRemoved, "keep-removed", false, "do not add a user or an Allow ACL again that was removed after a run with this flag, as with gregor serve --apply")
 	f.BoolVar(&o.KeepPartitions, "keep-partitions", false, "only warn if a topic has more partitions than the file says")
 	addThrottleFlag(cmd, &o.throttle, reassignmentTraffic)
 	addChangeFlags(cmd)
@@ -93,6 +96,9 @@ func readManifest(path string, stdin io.Reader) (_ *manifest.File, err error) {
 }
 
 func (o *applyFlags) apply(c *call) error {
+	if o.keepRemoved {
+		o.StartupOf = new(applied.NoNode)
+	}
 	return plannedChange[*manifest.Plan]{
 		plan: func(c *call) (*manifest.Plan, error) { return manifest.NewPlan(c.ctx, c.client, o.file, o.Options) },
 		apply: func(c *call, plan *manifest.Plan) error {

@@ -20,7 +20,7 @@ func (c *Controller) StoreApplied(ctx context.Context, req extension.AppliedRequ
 				return nil, nil, reject(InvalidRequest, "Want at most %d hashes of users and ACLs.", applied.ItemsMax)
 			case req.Node == nil:
 				records = applied.AddToNodes(img, req.Items)
-			case img.Broker(*req.Node) == nil:
+			case *req.Node != applied.NoNode && img.Broker(*req.Node) == nil:
 				return nil, nil, reject(InvalidRequest, "Broker %d is not registered.", *req.Node)
 			default:
 				records = applied.Replace(img, *req.Node, req.Items)

@@ -17,6 +17,9 @@ const (
 	// ItemsMax limits the items of one list.
 	ItemsMax = 100_000
 
+	// NoNode takes the place of a node's ID for the list of gregor apply --keep-removed.
+	NoNode int32 = -1
+
 	hashBytes    = 12
 	itemsPerPart = 1900 // Kafka reads values of up to 32,767 bytes
 
@@ -76,7 +79,8 @@ func Replace(img *metadata.Image, node int32, items []string) []metadata.Record 
 	records := store(img, strconv.Itoa(int(node)), items)
 	for _, owner := range slices.Sorted(maps.Keys(lists(img))) {
 		id, err := strconv.ParseInt(owner, 10, 32)
-		if err == nil && int32(id) != node && img.Broker(int32(id)) == nil {
+		isOtherNode := err == nil && int32(id) != node && int32(id) != NoNode
+		if isOtherNode && img.Broker(int32(id)) == nil {
 			records = append(records, store(img, owner, nil)...)
 		}
 	}

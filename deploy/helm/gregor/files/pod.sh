@@ -221,8 +221,8 @@ check_removal() {
 }
 
 # A partition cannot be removed, so an earlier file must still apply after a rollback. The pod can restart at any time, and
-# must not change a password then.
-apply_file() { gregor apply --file "$config/apply.yaml" --keep-partitions --keep-passwords "$@"; }
+# must not change a password or undo a removal then.
+apply_file() { gregor apply --file "$config/apply.yaml" --keep-partitions --keep-passwords --keep-removed "$@"; }
 
 # check_file fails only if the file has a mistake, so that it does not prevent the upgrade of a cluster that is down.
 check_file() {

@@ -23,6 +23,7 @@ type Options struct {
 	KeepPartitions bool
 
 	// StartupOf is the node whose startup applies the file, or nil. A startup adds no user or Allow ACL that was removed.
+	// It is applied.NoNode for a command that runs unattended, like a startup.
 	StartupOf *int32
 }
 

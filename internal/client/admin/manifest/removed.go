@@ -51,7 +51,7 @@ func (p *planner) staysRemoved(item, what string) bool {
 		return false
 	}
 	p.given(item, nil)
-	p.plan.Warnings = append(p.plan.Warnings, what+" was removed from the cluster, so a startup does not add it again; "+
+	p.plan.Warnings = append(p.plan.Warnings, what+" was removed from the cluster, so it is not added again; "+
 		"delete it from the file, or run gregor apply to add it")
 	return true
 }
