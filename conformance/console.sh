@@ -66,7 +66,9 @@ capture_views() {
 }
 
 kafka_with_shop() {
-  new_real_kafka "$WORK/console-kafka" "${CONSOLE_KEYS[@]}" transaction.state.log.{replication.factor,min.isr}=1 && real_kafka up &&
+  local defaults_that_differ=(log.retention.hours=168 log.flush.interval.messages=1)
+  new_real_kafka "$WORK/console-kafka" "${CONSOLE_KEYS[@]}" "${defaults_that_differ[@]}" \
+    transaction.state.log.{replication.factor,min.isr}=1 && real_kafka up &&
     "$WORK/console" seed "127.0.0.1:$REAL_PORT" && capture_views "$WORK/views-of-kafka"
 }
 
