@@ -87,6 +87,10 @@ func (e *inactiveController) AlterUsers(context.Context, []controller.UserChange
 	return nil, e.reject()
 }
 
+func (e *inactiveController) StoreApplied(context.Context, extension.AppliedRequest) ([]string, error) {
+	return nil, e.reject()
+}
+
 func (e *inactiveController) CreateToken(context.Context, controller.Token, int64) (*controller.Token, error) {
 	return nil, e.reject()
 }
