@@ -65,18 +65,19 @@ func TestLostKeyOfAListener(t *testing.T) {
 	runSecured(t, func(f *securedCluster) {
 		restart := func(lost string, set ...string) {
 			t.Helper()
-			set = append(set, "listeners=L://n1:9092,OPEN://n1:9094", withAuthorizer, "super.users=User:ANONYMOUS")
-			_, err := f.tryStart(1, "SSL,OPEN:PLAINTEXT", set...)
+			set = append([]string{"listeners=L://n1:9092,OPEN://n1:9094", withAuthorizer, "super.users=User:ANONYMOUS"}, set...)
+			_, err := f.tryStart(1, "SSL,OPEN:PLAINTEXT,RENAMED:SSL", set...)
 			if err == nil {
 				f.Stop(1)
 			}
-			if (err == nil) != (lost == "") || err != nil && !strings.Contains(err.Error(), "listener L had "+lost) {
+			if (err == nil) != (lost == "") || err != nil && !strings.Contains(err.Error(), " had "+lost) {
 				t.Errorf("%v: got %v, want the lost key %q", set, err, lost)
 			}
 		}
 		restart("", certificates, rules)
 		restart("ssl.client.auth", rules)
 		restart("ssl.principal.mapping.rules", certificates)
+		restart("ssl.client.auth", certificates, rules, "listeners=RENAMED://n1:9092,OPEN://n1:9094")
 		restart("", "ssl.client.auth=required", "ssl.principal.mapping.rules=DEFAULT")
 		restart("", "ssl.client.auth=none")
 		restart("")

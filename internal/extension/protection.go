@@ -9,7 +9,8 @@ const (
 var _ = declare(Entry{
 	Kind: Feature, In: "BrokerRegistration", Name: ProtectionFeature,
 	Codec: "the highest level is a sum: 1 unless a restore has registered the broker, 2 with an authorizer, 4 if every listener needs a login, " +
-		"8 with `gregor.accept.open.access`, 16 if any listener needs a login, 32 if also all but the one between brokers do",
+		"8 with `gregor.accept.open.access`, 16 if any listener needs a login, 32 if also all but the one between brokers do, " +
+		"64 if that one does too, or is on loopback",
 	Purpose: "a node does not start with less protection than its records have had",
 }, Entry{
 	Kind: Feature, In: "BrokerRegistration", Name: GuardKeysFeaturePrefix + "LISTENER",

@@ -61,14 +61,34 @@ func Announcements(c *config.Broker) []metadata.BrokerFeature {
 func checkGuardKeys(c *config.Broker, former *metadata.Broker) error {
 	listeners, _ := c.Listeners() // validated at startup
 	for _, l := range listeners {
-		had := accessstate.GuardKeysOf(former, l.Name)
+		had := formerKeys(former, l, listeners)
 		for i, k := range guardKeys {
 			view, applies := k.view(c, l)
 			if applies && had&(1<<i) != 0 && !view.IsSet(k.name) {
-				return fmt.Errorf("listener %s had %s at this node's last startup, and without it other clients could read records. "+
+				return fmt.Errorf("listener %s had %s, under this or a former name, and without it other clients could read records. "+
 					"Set the key again. If its default is meant, set %s=%s; see docs/security.md#restarts", l.Name, k.name, view.FullName(k.name), k.neutral[0])
 			}
 		}
 	}
 	return nil
+}
+
+// formerKeys returns the keys that guarded a listener. A new one for clients may be a former one under another name, whose
+// keys with a listener prefix no longer apply. So it answers for the keys of all listeners that are gone.
+func formerKeys(former *metadata.Broker, l config.Listener, current []config.Listener) (keys accessstate.GuardKeys) {
+	byListener := accessstate.GuardKeysOf(former)
+	if len(byListener) == 0 {
+		return 0
+	}
+	existed := slices.ContainsFunc(former.Endpoints, func(e metadata.BrokerEndpoint) bool { return e.Name == l.Name })
+	keys = byListener[l.Name]
+	if existed || l.Controller {
+		return keys
+	}
+	for name, set := range byListener {
+		if !slices.ContainsFunc(current, func(other config.Listener) bool { return other.Name == name }) {
+			keys |= set
+		}
+	}
+	return keys
 }

@@ -28,13 +28,13 @@ func protectionOf(c *config.Broker) accessstate.Protection {
 
 func logins(c *config.Broker) acl.Logins {
 	listeners, _ := c.Listeners() // validated at startup
-	isOpen := map[string]bool{}
+	var list []acl.Listener
 	for _, l := range listeners {
 		if !l.Controller {
-			isOpen[l.Name] = AllowsAnonymous(c, l)
+			list = append(list, acl.Listener{Open: AllowsAnonymous(c, l), InterBroker: l.Name == c.InterBrokerListener(), Loopback: l.Loopback()})
 		}
 	}
-	return acl.LoginsOf(isOpen, c.InterBrokerListener())
+	return acl.LoginsOf(list)
 }
 
 // openClientListeners returns the listeners for clients or brokers that accept User:ANONYMOUS.
@@ -68,10 +68,12 @@ func CheckProtection(c *config.Broker, img *metadata.Image, node int32) error {
 		return nil
 	}
 	gains := !hasAuthorizer || anonymousGains(c, img)
-	allAreSuperUsers := logins(c) == acl.NoLogins && slices.Contains(c.SuperUsers(), string(security.Anonymous))
+	inherited := accessstate.Inherited(img, node).Logins()
+	// As in acl.Widens, that super user stands for the brokers only if the cluster of the backup had a listener for it too.
+	superUserGains := slices.Contains(c.SuperUsers(), string(security.Anonymous)) && (logins(c) == acl.NoLogins || inherited == acl.OnlyLogins)
 	reason := accessstate.NeedsLogin(img, node)
 	switch {
-	case logins(c) < accessstate.Inherited(img, node).Logins() && (gains || allAreSuperUsers):
+	case logins(c) < inherited && (gains || superUserGains):
 		reason = "the cluster of the backup needed one"
 	case reason == "" || !gains:
 		return nil

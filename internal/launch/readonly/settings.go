@@ -82,9 +82,9 @@ func (v *View) configureAccess(set map[string]string) error {
 	if o.Listen != "" || listeners == "" {
 		authentication = "no authentication"
 		mechanisms := v.scramMechanisms()
-		if mechanisms == nil && o.Listen == "" && v.had(accessstate.Login|accessstate.AllLogins) {
+		if mechanisms == nil && v.had(accessstate.Login|accessstate.AllLogins) {
 			return errors.New("the former brokers needed a login, but the metadata has no SCRAM users. Pass a former broker's " +
-				"--config, or --listen " + gregor.DefaultListen + " to serve clients without a login")
+				"--config without --listen. To serve clients without a login, use --set listeners=PLAINTEXT://" + gregor.DefaultListen + " instead")
 		}
 		if mechanisms != nil {
 			protocol, authentication = "SASL_PLAINTEXT", "the users of the metadata, with "+strings.Join(mechanisms, " or ")

@@ -7,6 +7,7 @@ package accessstate
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -30,6 +31,8 @@ const (
 	SomeLogins
 	// AllLogins means acl.AllLogins. Unlike Login, it ignores the listener between the brokers.
 	AllLogins
+	// OnlyLogins means acl.OnlyLogins.
+	OnlyLogins
 )
 
 // For returns the facts that a restored cluster inherits from a cluster with the given settings.
@@ -43,13 +46,18 @@ func For(s acl.Settings) (p Protection) {
 	if s.Logins >= acl.AllLogins {
 		p |= AllLogins
 	}
+	if s.Logins >= acl.OnlyLogins {
+		p |= OnlyLogins
+	}
 	return p
 }
 
 // Logins returns on which listeners a client must log in.
 func (p Protection) Logins() acl.Logins {
 	switch {
-	case p.Has(Login | AllLogins):
+	case p.Has(Login | OnlyLogins):
+		return acl.OnlyLogins
+	case p.Has(AllLogins):
 		return acl.AllLogins
 	case p.Has(SomeLogins):
 		return acl.SomeLogins
@@ -68,7 +76,7 @@ func (p Protection) Announce() metadata.BrokerFeature {
 // RestoredFeatures returns the features for a broker that a restore registers. They keep it from starting with less
 // protection than p. They lack Announced, because the broker has not run yet.
 func (p Protection) RestoredFeatures() []metadata.BrokerFeature {
-	inherited := p & (Authorizer | SomeLogins | AllLogins)
+	inherited := p & (Authorizer | SomeLogins | AllLogins | OnlyLogins)
 	if inherited == 0 {
 		return metadata.BrokerFeatures()
 	}
@@ -108,7 +116,7 @@ func Of(b *metadata.Broker) Protection {
 		return Protection(level)
 	}
 	if allEndpoints(b, security.Protocol.SASL) {
-		return Login | SomeLogins | AllLogins
+		return Login | SomeLogins | AllLogins | OnlyLogins
 	}
 	return 0
 }
@@ -121,9 +129,18 @@ func (k GuardKeys) Announce(listener string) metadata.BrokerFeature {
 	return metadata.BrokerFeature{Name: extension.GuardKeysFeaturePrefix + listener, MaxSupportedVersion: int16(k)}
 }
 
-// GuardKeysOf returns what a registration, which may be nil, has announced for a listener.
-func GuardKeysOf(b *metadata.Broker, listener string) GuardKeys {
-	return GuardKeys(b.FeatureLevel(extension.GuardKeysFeaturePrefix + listener))
+// GuardKeysOf returns what a registration, which may be nil, has announced for each listener that has such keys.
+func GuardKeysOf(b *metadata.Broker) map[string]GuardKeys {
+	if b == nil {
+		return nil
+	}
+	byListener := map[string]GuardKeys{}
+	for _, f := range b.Features {
+		if listener, found := strings.CutPrefix(f.Name, extension.GuardKeysFeaturePrefix); found {
+			byListener[listener] = GuardKeys(f.MaxSupportedVersion)
+		}
+	}
+	return byListener
 }
 
 // allEndpoints reports whether a broker has endpoints, and all of their protocols are of one kind. A broker that a restore

@@ -19,28 +19,34 @@ const (
 	SomeLogins
 	// AllLogins means that in addition, at most the listener between the brokers needs none.
 	AllLogins
+	// OnlyLogins means that in addition, other machines cannot reach that listener.
+	OnlyLogins
 )
+
+// A Listener is one for clients or brokers.
+type Listener struct {
+	Open        bool // see AcceptsAnonymous
+	InterBroker bool
+	Loopback    bool
+}
 
 // AcceptsAnonymous reports whether a client can use a listener without a login. clientAuth is its ssl.client.auth.
 func AcceptsAnonymous(p security.Protocol, clientAuth string) bool {
 	return !p.SASL() && (!p.TLS() || clientAuth != "required")
 }
 
-// LoginsOf returns the Logins of a broker. isOpen has the result of AcceptsAnonymous for each listener for clients or
-// brokers, by name.
-func LoginsOf(isOpen map[string]bool, interBroker string) Logins {
-	hasLogin, hasOpen := false, false
-	for name, open := range isOpen {
-		hasLogin = hasLogin || !open
-		hasOpen = hasOpen || open && name != interBroker
-	}
+// LoginsOf returns the Logins of a broker.
+func LoginsOf(listeners []Listener) Logins {
+	has := func(is func(Listener) bool) bool { return slices.ContainsFunc(listeners, is) }
 	switch {
-	case !hasLogin:
+	case !has(func(l Listener) bool { return !l.Open }):
 		return NoLogins
-	case hasOpen:
+	case has(func(l Listener) bool { return l.Open && !l.InterBroker }):
 		return SomeLogins
+	case has(func(l Listener) bool { return l.Open && !l.Loopback }):
+		return AllLogins
 	}
-	return AllLogins
+	return OnlyLogins
 }
 
 // dropsLogin reports whether a client can read the copy without the login that the original needed.
@@ -48,9 +54,9 @@ func dropsLogin(original, copied Access) bool {
 	if copied.Logins == LoginsUnknown || copied.Logins >= original.Logins {
 		return false
 	}
-	// Beside a listener with a login, that super user stands for the brokers. Without one, it stands for every client.
+	// Beside a listener with a login, that super user stands for the brokers, if the original has such a listener too.
 	if copied.Enforced && slices.Contains(copied.SuperUsers, security.Anonymous) {
-		return copied.Logins == NoLogins
+		return copied.Logins == NoLogins || original.Logins == OnlyLogins
 	}
 	rules := readRulesOf(copied)
 	matching := slices.Concat(rules.byPrincipal[WildcardPrincipal], rules.byPrincipal[security.Anonymous])

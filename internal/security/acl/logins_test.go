@@ -38,4 +38,6 @@ func TestCopyThatNeedsNoLogin(t *testing.T) {
 	anonymousIsSuper := Settings{Enforced: true, SuperUsers: []security.Principal{security.Anonymous}}
 	f("every client is a super user", AllLogins, NoLogins, anonymousIsSuper, nil, true)
 	f("the brokers are super users", AllLogins, SomeLogins, anonymousIsSuper, nil, false)
+	f("only the copy's brokers need no login", OnlyLogins, AllLogins, anonymousIsSuper, nil, true)
+	f("the same without an authorizer", OnlyLogins, AllLogins, open, nil, true)
 }

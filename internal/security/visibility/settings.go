@@ -3,6 +3,7 @@ package visibility
 import (
 	"cmp"
 	"context"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -49,9 +50,11 @@ func loginsIn(configs map[string]string) acl.Logins {
 		name, protocol, _ := strings.Cut(item, ":")
 		protocols[strings.TrimSpace(name)] = strings.TrimSpace(protocol)
 	}
-	controllers, isOpen := config.SplitList(upper("controller.listener.names")), map[string]bool{}
+	controllers := config.SplitList(upper("controller.listener.names"))
+	interBroker := cmp.Or(upper("inter.broker.listener.name"), upper("security.inter.broker.protocol"))
+	var listeners []acl.Listener
 	for _, item := range config.SplitList(upper("listeners")) {
-		name, _, _ := strings.Cut(item, "://")
+		name, address, _ := strings.Cut(item, "://")
 		if slices.Contains(controllers, name) {
 			continue
 		}
@@ -60,10 +63,15 @@ func loginsIn(configs map[string]string) acl.Logins {
 			return acl.LoginsUnknown
 		}
 		clientAuth := cmp.Or(upper("listener.name."+strings.ToLower(name)+".ssl.client.auth"), upper("ssl.client.auth"))
-		isOpen[name] = acl.AcceptsAnonymous(protocol, strings.ToLower(clientAuth))
+		host, _, _ := net.SplitHostPort(strings.ToLower(address))
+		listeners = append(listeners, acl.Listener{
+			Open:        acl.AcceptsAnonymous(protocol, strings.ToLower(clientAuth)),
+			InterBroker: name == interBroker,
+			Loopback:    config.Listener{Host: host}.Loopback(),
+		})
 	}
-	if len(isOpen) == 0 {
+	if len(listeners) == 0 {
 		return acl.LoginsUnknown
 	}
-	return acl.LoginsOf(isOpen, cmp.Or(upper("inter.broker.listener.name"), upper("security.inter.broker.protocol")))
+	return acl.LoginsOf(listeners)
 }

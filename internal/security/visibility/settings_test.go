@@ -13,14 +13,15 @@ func TestLoginsInDescribedConfigs(t *testing.T) {
 		"":                                 acl.LoginsUnknown,
 		"listeners=UNMAPPED://:1":          acl.LoginsUnknown,
 		"listeners=PLAINTEXT://:1":         acl.NoLogins,
-		"listeners=SASL_PLAINTEXT://:1":    acl.AllLogins,
+		"listeners=SASL_PLAINTEXT://:1":    acl.OnlyLogins,
 		named + "listeners=IN://:1,C://:2": acl.NoLogins,
 
 		named + "listeners=IN://:1,out://:2,C://:3":                                                  acl.AllLogins,
 		named + "listeners=IN://:1,OUT://:2,TLS://:3":                                                acl.SomeLogins,
 		named + "listeners=TLS://:1 ssl.client.auth=requested":                                       acl.NoLogins,
-		named + "listeners=TLS://:1 ssl.client.auth=required":                                        acl.AllLogins,
-		named + "listeners=TLS://:1 ssl.client.auth=none listener.name.tls.ssl.client.auth=required": acl.AllLogins,
+		named + "listeners=TLS://:1 ssl.client.auth=required":                                        acl.OnlyLogins,
+		named + "listeners=TLS://:1 ssl.client.auth=none listener.name.tls.ssl.client.auth=required": acl.OnlyLogins,
+		named + "listeners=IN://localhost:1,OUT://:2":                                                acl.OnlyLogins,
 	} {
 		configs := map[string]string{}
 		for field := range strings.FieldsSeq(text) {
