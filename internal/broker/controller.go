@@ -34,7 +34,7 @@ func (b *Broker) startQuorum(_ context.Context, c *config.Broker) error {
 	}
 	b.settings.Load(q.Image())
 	q.Subscribe(b.settings.WarnOfNoEffect)
-	q.Subscribe(b.logMemoryShortage())
+	q.Subscribe(b.countPartitions())
 	b.channels.FollowUsers(q)
 	b.followACLsAndQuotas(c)
 	rules := b.settings.Rules()

@@ -8,8 +8,10 @@ import (
 	"github.com/gregor-kafka/gregor/internal/api"
 	"github.com/gregor-kafka/gregor/internal/broker/lifecycle"
 	"github.com/gregor-kafka/gregor/internal/broker/problems"
+	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
 
@@ -80,6 +82,7 @@ func (b *Broker) addRunningProblems(h *web.Health) {
 	}
 	if b.replicas != nil {
 		h.Add(problems.Memory(b.image(), b.NodeID(), b.descriptorUse().ConnectionsUsed, b.env.Memory())...)
+		h.Add(problems.State(b.pools.State)...)
 		h.Add(b.mirrors.Problems()...)
 		h.Add(b.coordinators.DeadLetters.Problems()...)
 		led := problems.Leaderships{Logs: b.logs, Replicas: b.replicas}
@@ -94,10 +97,12 @@ func (b *Broker) addRunningProblems(h *web.Health) {
 	}
 }
 
-// logMemoryShortage returns a subscriber of the metadata that logs when new partitions begin to make memory short.
-func (b *Broker) logMemoryShortage() func(*metadata.Image, *metadata.Delta) {
+// countPartitions returns a subscriber of the metadata that counts the memory of partitions, and logs when new ones begin to
+// make memory short.
+func (b *Broker) countPartitions() func(*metadata.Image, *metadata.Delta) {
 	wasShort := false
 	return func(img *metadata.Image, _ *metadata.Delta) {
+		b.pools.State.Account(statebudget.Partitions).Set(controller.StateBytes(img, b.logs.NodeID()))
 		list := problems.Memory(img, b.logs.NodeID(), 0, b.env.Memory())
 		if len(list) > 0 && !wasShort {
 			b.logger.Warn("memory is short", "cause", list[0].Cause, "remedy", list[0].Remedy)

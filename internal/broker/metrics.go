@@ -28,7 +28,7 @@ func (b *Broker) collectClusterView() {
 
 // collectMemory adds the metrics of the memory budget.
 func (b *Broker) collectMemory() {
-	b.web.Collect(web.Memory(b.env.Memory(), b.memoryUse, b.unpooledMemory))
+	b.web.Collect(web.Memory(b.pools.State, b.memoryUse, b.unpooledMemory))
 }
 
 // processMetrics collects the metrics that Linux keeps for the whole process.

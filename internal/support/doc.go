@@ -9,6 +9,7 @@
 //	backoff, throttle     retry delays; limits on bytes per second
 //	parallel, scratch     limited concurrency within a request; recycled slices
 //	memlimit              the memory limit of the process, and budgets for parts of it
+//	statebudget           the limits of the memory that clients leave behind
 //	metrics, loglevel     histograms and the Prometheus format; log levels that change at run time
 //	properties, textfile  Java's properties syntax; the encodings of the files that people save
 //	filemode              the permissions of the files and directories that gregor creates

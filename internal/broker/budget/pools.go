@@ -12,12 +12,15 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/support/memlimit"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 )
 
 // Pools are the budgets and caches that no single component owns.
 type Pools struct {
 	Descriptors DescriptorShares
 	Caches      segment.Caches // shared by all logs
+
+	State *statebudget.Ledger // what outlives a request
 
 	CoordinatorLoads, TierUploads memlimit.Budget
 	ReplicaFetches                FetchBuffers
@@ -49,6 +52,7 @@ func New(c *config.Broker, env hostenv.Env, logger *slog.Logger) (*Pools, error)
 }
 
 func (p *Pools) divideMemory(c *config.Broker) {
+	p.State = statebudget.New(p.heap)
 	p.Caches.Indexes = segment.NewIndexCache(IndexPagesShare.Of(p.heap))
 	p.CoordinatorLoads.SetSize(CoordinatorLoadShare.Of(p.heap))
 	p.TierUploads.SetSize(TierUploadsShare.Of(p.heap))

@@ -2,11 +2,13 @@ package problems
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/support/human"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 )
 
 // ConnectionBytes is the memory of an active connection.
@@ -14,6 +16,9 @@ const ConnectionBytes = 64 << 10
 
 // warningDivisor is the part of the heap limit from which Memory warns.
 const warningDivisor = 4
+
+// mainShareMin is the least share of new state for which State names a client.
+const mainShareMin = 0.2
 
 // HeapForReplicas returns the least heap limit with which Memory does not warn of a broker that has so many replicas.
 func HeapForReplicas(replicas int) int64 {
@@ -33,4 +38,19 @@ func Memory(img *metadata.Image, broker int32, connections int, heap int64) []pr
 	}
 	cause := fmt.Sprintf("%s need a heap limit of %s, but this node has %s", users, human.Bytes(warningDivisor*state), human.Bytes(heap))
 	return []problem.Problem{problem.MemoryShort.New(cause, "raise its memory limit, delete topics, or add brokers and run gregor cluster rebalance")}
+}
+
+// State warns of each kind of state that will soon be refused, and names who creates it.
+func State(ledger *statebudget.Ledger) (list []problem.Problem) {
+	for _, a := range ledger.Accounts() {
+		if a.Kind() == statebudget.Partitions || !a.Short() { // Memory warns of partitions
+			continue
+		}
+		cause := fmt.Sprintf("%s take %s of memory, and new ones are refused at %s", a.Kind(), human.Bytes(a.Used()), human.Bytes(a.Limit()))
+		if by, share := a.MainCreator(); share >= mainShareMin {
+			cause += fmt.Sprintf("; at least %.0f%% of the new ones are from %s", math.Floor(100*share), by)
+		}
+		list = append(list, problem.MemoryShort.New(cause, "make the application reuse them, delete those that are not needed, or raise the node's memory limit"))
+	}
+	return list
 }

@@ -126,11 +126,12 @@ var (
 	// What to do: Nothing is needed. To free the space now, [accept the hold](data-safety.md#holds).
 	RecordsKept = define("records-kept", SetAside, Notice)
 
-	// A broker's partitions and connections take more than a quarter of its heap limit, so a peak of load can get it killed.
+	// A kind of state, such as partitions, groups or producer IDs, is close to its [memory limit](operations.md#sizing-a-broker).
+	// The message names the kind, and the client that creates most of it.
 	//
-	// By itself: It ends if clients disconnect. New partitions are rejected when the partitions alone would take a third.
+	// By itself: State that is idle gives way. At the limit, only new state of that kind is refused.
 	//
-	// What to do: Raise the broker's [memory limit](operations.md#sizing-a-broker), delete topics, or add brokers and
-	// run `gregor cluster rebalance`.
+	// What to do: Make the application reuse its groups and producers, or delete those that are not needed. Otherwise raise the
+	// broker's memory limit, or add brokers and run `gregor cluster rebalance`.
 	MemoryShort = define("memory-short", Memory, Warning)
 )

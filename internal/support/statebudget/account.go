@@ -1,0 +1,115 @@
+package statebudget
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"sync/atomic"
+
+	"github.com/gregor-kafka/gregor/internal/support/human"
+)
+
+// An Account counts one kind of state. It is safe for concurrent use. A nil *Account counts and limits nothing.
+type Account struct {
+	ledger *Ledger
+	kind   Kind
+
+	used     atomic.Int64
+	idle     atomic.Int64  // an estimate, which may exceed used
+	part     atomic.Uint64 // the bits of a float64; see SetPart
+	creators creators
+}
+
+// Kind returns the kind of state that the account counts.
+func (a *Account) Kind() Kind { return a.kind }
+
+// Add counts state that the node has gained, or with a negative number has dropped.
+func (a *Account) Add(bytes int64) {
+	if a != nil && bytes != 0 {
+		a.used.Add(bytes)
+	}
+}
+
+// Set replaces the count, for an owner that derives it from the size of its state.
+func (a *Account) Set(bytes int64) {
+	if a != nil {
+		a.used.Store(bytes)
+	}
+}
+
+// SetIdle says how much of the state the owner could safely drop. Health and the other kinds do not count that part.
+func (a *Account) SetIdle(bytes int64) {
+	if a != nil {
+		a.idle.Store(bytes)
+	}
+}
+
+// SetPart scales the limit, for state that a failover can move to another node: that node must be able to hold this
+// state besides its own. part is at most 1.
+func (a *Account) SetPart(part float64) {
+	if a != nil {
+		a.part.Store(math.Float64bits(part))
+	}
+}
+
+// Used returns the bytes of all state of the kind.
+func (a *Account) Used() int64 {
+	if a == nil {
+		return 0
+	}
+	return a.used.Load()
+}
+
+func (a *Account) active() int64 { return max(a.used.Load()-a.idle.Load(), 0) }
+
+// Limit returns how many bytes the kind may use now, or NoLimit. It falls when other kinds grow.
+func (a *Account) Limit() int64 {
+	if a == nil || a.ledger.Heap() == 0 {
+		return NoLimit
+	}
+	heap := a.ledger.Heap()
+	_, active := a.ledger.totals()
+	left := heap/allDivisor - (active - a.active())
+	limit := min(max(left, heap/leastDivisor), heap/mostDivisor)
+	return int64(float64(limit) * math.Float64frombits(a.part.Load()))
+}
+
+// Excess returns how many bytes of idle state the owner should drop. That leaves an eighth of the limit for new state.
+func (a *Account) Excess() int64 {
+	limit := a.Limit()
+	if limit == NoLimit {
+		return 0
+	}
+	used, _ := a.ledger.totals()
+	aboveOwn := a.Used() - (limit - limit/8)
+	// Idle state lowers no other kind's limit, so it has to go when all kinds together are above theirs.
+	aboveAll := min(used-a.ledger.Heap()/allDivisor, a.Used()-a.ledger.Heap()/leastDivisor)
+	return max(aboveOwn, aboveAll, 0)
+}
+
+// Short reports whether the state that is not idle takes more than three quarters of the limit.
+func (a *Account) Short() bool {
+	limit := a.Limit()
+	return limit != NoLimit && a.active() > limit-limit/4
+}
+
+// ErrFull matches the errors of Admit.
+var ErrFull = errors.New("the broker's memory is full")
+
+// Admit returns an error if a client may not create new state of that size. It does not count the bytes, but notes the
+// creator. Call it only for state that is new, so that existing clients keep working.
+func (a *Account) Admit(bytes int64, by Creator) error {
+	if a == nil {
+		return nil
+	}
+	a.creators.note(by, bytes)
+	if limit := a.Limit(); bytes > limit-a.Used() {
+		return fmt.Errorf("%w: %s have reached their limit of %s (gregor_state_limit_bytes, kind %s); delete some, or raise the broker's memory limit",
+			ErrFull, a.kind, human.Bytes(limit), a.kind.Label())
+	}
+	return nil
+}
+
+// MainCreator returns who has recently asked for the most new state, and its share between 0 and 1. The share is 0 if
+// nobody has since the node started.
+func (a *Account) MainCreator() (by Creator, share float64) { return a.creators.main() }
