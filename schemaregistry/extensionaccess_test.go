@@ -34,6 +34,8 @@ func extensionRows() []extensionRow {
 		{kmsg.IncrementalAlterConfigs, extension.TemporaryTag, "", topicOwners},
 		{kmsg.AlterUserSCRAMCredentials, extension.EndSessionsTag, "", operators},
 		{kmsg.DescribeUserSCRAMCredentials, extension.ComparePasswordTag, "", operators}, // for the user of the previous row
+		{kmsg.DescribeUserSCRAMCredentials, extension.GuardsTag, "", clusterViewers},
+		{kmsg.AlterUserSCRAMCredentials, extension.AppliedTag, "{}", operators},
 		{kmsg.AlterReplicaLogDirs, extension.SetAsideTag, "/none", operators},
 		{kmsg.DescribeCluster, extension.HealthTag, "in-sync", everyone},
 		{kmsg.DescribeCluster, extension.GroupViewTag, "orders", onlyRoot},

@@ -58,7 +58,9 @@ If it cannot read something, or ACLs may hide it, the command lists that, and th
 			return err
 		}
 		defer o.Repository.Close()
-		o.Cluster = source.New(source.Options{Bootstrap: c.client.Seeds(), ClientID: "gregor-backup", Dial: c.client.Dial, ResponseMax: backupResponseMax})
+		from := c.client.SourceOptions()
+		from.ClientID, from.ResponseMax = "gregor-backup", backupResponseMax
+		o.Cluster = source.New(from)
 		defer o.Cluster.Close()
 		defer collectEarly()()
 		c.unlimited("the backup to complete")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/accessstate"
 	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
@@ -22,6 +23,10 @@ import (
 func (s *Server) describeUserSCRAM(_ context.Context, r *Request, req *kmsg.DescribeUserSCRAMCredentialsRequest) (*kmsg.DescribeUserSCRAMCredentialsResponse, error) {
 	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
 	img := s.Metadata()
+	if _, found := extension.Find(&req.UnknownTags, extension.GuardsTag); found {
+		value, _ := json.Marshal(accessstate.GuardsOf(img)) // cannot fail
+		resp.UnknownTags.Set(extension.GuardsTag, value)
+	}
 	requested := make(map[string]int)
 	storedKeys := make(map[string][]byte) // of the users whose password is to be compared
 	for _, u := range req.Users {

@@ -19,7 +19,7 @@ type FirstUsers struct {
 	OnlyLogins []scram.Mechanism
 }
 
-func firstUserItem(u scram.User) string { return applied.Item(u.Name, u.Mechanism.String()) }
+func firstUserItem(u scram.User) string { return applied.FirstUserItem(u.Name, u.Mechanism) }
 
 // Known reports whether the cluster has been offered a user before.
 func (FirstUsers) Known(img *metadata.Image, u scram.User) bool {
@@ -41,8 +41,13 @@ func (f FirstUsers) Missing(img *metadata.Image) (missing []scram.User) {
 func (f FirstUsers) regainsAccess(img *metadata.Image, u scram.User) bool {
 	hasUsers := func(m scram.Mechanism) bool { return HasUsers(img, m) }
 	isSuper := func(u scram.User) bool { return slices.Contains(f.SuperUsers, string(security.User(u.Name))) }
+	isEnough := func(u scram.User) bool { return isSuper(u) || !slices.ContainsFunc(f.Users, isSuper) }
 	lockedOut := f.OnlyLogins != nil && !slices.ContainsFunc(f.OnlyLogins, hasUsers)
-	return lockedOut && (isSuper(u) || !slices.ContainsFunc(f.Users, isSuper))
+	// A restored cluster has no users, but those that had not been removed are new to it.
+	newUserIsEnough := slices.ContainsFunc(f.Users, func(other scram.User) bool {
+		return !f.Known(img, other) && isEnough(other) && slices.Contains(f.OnlyLogins, other.Mechanism)
+	})
+	return lockedOut && isEnough(u) && !newUserIsEnough
 }
 
 // AddFirstUsers adds the missing users and returns them. It never replaces a credential. Afterwards all users are Known.

@@ -2,6 +2,7 @@ package source
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -9,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/metadata/accessstate"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/security/visibility"
 	"github.com/gregor-kafka/gregor/internal/support/security"
@@ -115,6 +118,29 @@ func listingError(code int16, right string) error {
 	return kerr.ErrorForCode(code)
 }
 
+// Guards returns the guards of the source. They are empty for Kafka and for releases up to 0.6. It needs Describe on the cluster.
+func (c *Cluster) Guards(ctx context.Context) (guards accessstate.Guards, _ error) {
+	if err := c.checkMayListUsers(ctx); err != nil {
+		return guards, err
+	}
+	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
+	req.UnknownTags.Set(extension.GuardsTag, nil)
+	r, err := c.requestListing(ctx, AnyBroker, req, 0)
+	if err != nil {
+		return guards, err
+	}
+	resp := r.(*kmsg.DescribeUserSCRAMCredentialsResponse)
+	if err := listingError(resp.ErrorCode, describeClusterRight); err != nil {
+		return guards, err
+	}
+	value, found := extension.Find(&resp.UnknownTags, extension.GuardsTag)
+	if !found {
+		return guards, nil
+	}
+	err = json.Unmarshal(value, &guards)
+	return guards, err
+}
+
 // usersTimeout limits ScramUsers.
 const usersTimeout = 5 * time.Second
 
@@ -122,8 +148,7 @@ const usersTimeout = 5 * time.Second
 func (c *Cluster) ScramUsers(ctx context.Context) (mechanisms map[string][]int8, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, usersTimeout)
 	defer cancel()
-	// Kafka does not respond to an unauthorized request for all users. DescribeAcls needs the same right, and does respond.
-	if _, err := c.describeACLs(ctx, AnyBroker, kmsg.ACLResourceTypeCluster); errors.Is(err, ErrDenied) {
+	if err := c.checkMayListUsers(ctx); err != nil {
 		return nil, err
 	}
 	r, err := c.requestListing(ctx, AnyBroker, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest(), 0)
@@ -145,4 +170,13 @@ func (c *Cluster) ScramUsers(ctx context.Context) (mechanisms map[string][]int8,
 		}
 	}
 	return mechanisms, nil
+}
+
+// checkMayListUsers returns ErrDenied or nil. Kafka does not respond to an unauthorized request for all users. DescribeAcls
+// needs the same right, and does respond.
+func (c *Cluster) checkMayListUsers(ctx context.Context) error {
+	if _, err := c.describeACLs(ctx, AnyBroker, kmsg.ACLResourceTypeCluster); errors.Is(err, ErrDenied) {
+		return err
+	}
+	return nil
 }

@@ -23,6 +23,7 @@ type Options struct {
 	ClientID   string            // unless Properties has client.id
 
 	Dial       func(ctx context.Context, network, address string) (net.Conn, error)
+	DialLogsIn bool // Dial itself uses SASL, or has a client certificate to offer
 	ReadFile   func(string) ([]byte, error)
 	SecretDirs []string // the only directories whose files Properties may name
 

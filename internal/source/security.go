@@ -57,7 +57,7 @@ func (o *Options) load() (*settings, error) {
 		if s.dial, err = clientauth.TLSDialer(c, env); err != nil {
 			return nil, err
 		}
-		s.hasCertificate = values["ssl.keystore.location"] != "" || values["ssl.keystore.key"] != ""
+		s.hasCertificate = clientauth.HasCertificate(c)
 	}
 	if protocol.SASL() {
 		s.mechanism, err = o.mechanism(c, env, protocol.TLS())
@@ -115,7 +115,7 @@ func (c *Cluster) User() string {
 // HasCredentials reports whether the latest connection has used SASL, or had a client certificate to offer.
 func (c *Cluster) HasCredentials() bool {
 	s := c.settings.Load()
-	return s != nil && (s.mechanism != nil || s.hasCertificate)
+	return c.o.DialLogsIn || s != nil && (s.mechanism != nil || s.hasCertificate)
 }
 
 // dial connects to a broker of the source and authenticates.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/metadata/accessstate"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
@@ -46,6 +47,8 @@ type Manifest struct {
 
 	// Authorizer is nil if the cluster may have ACLs that the backup lacks, and in the manifests of earlier releases. See Policy.
 	Authorizer *acl.Settings `json:"authorizer,omitempty"`
+	// Guards is empty for Kafka, and in the manifests of earlier releases.
+	Guards accessstate.Guards `json:"guards,omitzero"`
 
 	Gaps  []Gap    `json:"gaps,omitempty"`  // what could not be read
 	Notes []string `json:"notes,omitempty"` // further facts that a restore should show

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
+	"github.com/gregor-kafka/gregor/internal/metadata/accessstate"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/source"
 )
@@ -58,6 +59,21 @@ func (r *run) readACLs(ctx context.Context) (list []archive.ACL, settings *acl.S
 		r.addNote(archive.NoPasswords + "; after restoring a cluster, create the SCRAM users again: " + abbreviate(slices.Sorted(maps.Keys(users))))
 	}
 	return list, settings
+}
+
+// readGuards returns the value of archive.Manifest.Guards.
+func (r *run) readGuards(ctx context.Context) (guards accessstate.Guards) {
+	if r.historyID == "" { // only gregor has them
+		return guards
+	}
+	err := r.retry(ctx, func() (err error) {
+		guards, err = r.Cluster.Guards(ctx)
+		return err
+	})
+	if err != nil && !isFinal(err) { // readACLs needs the same right, and reports a denial
+		r.addGap("the removed users and the listeners' keys", err)
+	}
+	return guards
 }
 
 func (r *run) readSettings(ctx context.Context, hasAuthorizer bool) *acl.Settings {

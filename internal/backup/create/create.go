@@ -142,10 +142,14 @@ func (r *run) read(ctx context.Context) (*archive.Manifest, error) {
 	if err := r.dropDeleted(ctx); err != nil {
 		return nil, err
 	}
+	guards := r.readGuards(ctx) // before the ACLs, or one that is applied meanwhile would count as removed
 	acls, authorizer := r.readACLs(ctx)
 	quotas := r.readQuotas(ctx)
 	m := r.manifest(c.ends)
-	m.Authorizer = authorizer
+	m.Authorizer, m.Guards = authorizer, guards
+	if authorizer == nil { // the ACLs that the backup lacks must not count as removed
+		m.Guards.Applied = nil
+	}
 	m.Time, m.HistoryID, m.Groups, m.ACLs, m.Quotas = c.time.UTC(), r.historyID, c.groups.list(m), acls, quotas
 	m.GroupLogs = c.groups.positions(r.latest())
 	m.Controllers = r.readControllers(ctx, m.Brokers)

@@ -31,7 +31,7 @@ func TestRightsOfThePrincipal(t *testing.T) {
 		`sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="bob" password="pencil";`), 0o600))
 	client := must(admin.Connect(t.Context(), admin.Brokers{Addresses: []string{broker.Addr()}, ConfigFile: file}))
 	defer client.Close()
-	cluster := source.New(source.Options{Bootstrap: client.Seeds(), Dial: client.Dial})
+	cluster := source.New(client.SourceOptions())
 	defer cluster.Close()
 
 	repository := must(archive.Open(archive.Options{URL: t.TempDir()}))

@@ -67,17 +67,23 @@ type Client struct {
 	timeout time.Duration // for requests that carry one; 0 for kadm's default
 	outage  outage        // only in a Client that reachable has returned
 
+	hasCertificate bool // only in a Client that Connect has returned
+
 	mirror mirroring.Instance // only in a Client that PinMirror has returned
 	topics []TopicOutline     // only in a Client that WithPinnedTopics has returned
 }
 
 // Connect returns a Client once a broker has responded. The caller must close it.
 func Connect(ctx context.Context, brokers Brokers) (*Client, error) {
-	kafka, err := brokers.Open(ctx)
+	c, err := brokers.loadConfig()
 	if err != nil {
 		return nil, err
 	}
-	return &Client{kafka: kafka, timeout: brokers.Timeout}, nil
+	kafka, err := brokers.open(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	return &Client{kafka: kafka, timeout: brokers.Timeout, hasCertificate: c.hasCertificate}, nil
 }
 
 // NewClient returns a Client that uses the connections of a franz-go client. Closing either closes both.
@@ -103,6 +109,10 @@ func (b Brokers) Open(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error)
 	if err != nil {
 		return nil, err
 	}
+	return b.open(ctx, c, opts...)
+}
+
+func (b Brokers) open(ctx context.Context, c clientConfig, opts ...kgo.Opt) (*kgo.Client, error) {
 	began := time.Now()
 	limit := cmp.Or(b.Timeout, connectTimeout*time.Duration(max(len(b.Addresses), 1)))
 	first, cancel := context.WithTimeout(ctx, limit)

@@ -25,6 +25,8 @@ type clientConfig struct {
 	opts     []kgo.Opt     // without the credentials below
 	choices  []Credentials // the same user with each mechanism that may be tried
 	hints    []string      // the settings that could make authentication fail because of their spelling
+
+	hasCertificate bool
 }
 
 // passwordMechanisms returns the mechanisms to try, strongest first. PLAIN sends the password itself, so it needs TLS.
@@ -76,7 +78,7 @@ func (b Brokers) parseConfig() (c clientConfig, _ error) {
 			c.choices = append(c.choices, Credentials{Mechanism: m, User: user, Secret: security.Hide(b.Properties[PasswordKey])})
 		}
 	}
-	c.hints = settings.Hints()
+	c.hints, c.hasCertificate = settings.Hints(), c.protocol.TLS() && clientauth.HasCertificate(settings)
 	c.opts, err = securityOptions(settings, c.protocol.TLS(), c.protocol.SASL() && c.choices == nil)
 	if err != nil {
 		return c, withHints(err, c.hints)

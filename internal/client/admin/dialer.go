@@ -13,10 +13,17 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/gregor-kafka/gregor/internal/net/peer"
+	"github.com/gregor-kafka/gregor/internal/source"
 )
 
 // Seeds returns the addresses of the bootstrap servers.
 func (c *Client) Seeds() []string { return c.kafka.OptValue(kgo.SeedBrokers).([]string) }
+
+// SourceOptions returns the options of a source.Cluster that connects and authenticates like this client.
+func (c *Client) SourceOptions() source.Options {
+	mechanisms, _ := c.kafka.OptValue(kgo.SASL).([]sasl.Mechanism)
+	return source.Options{Bootstrap: c.Seeds(), Dial: c.Dial, DialLogsIn: len(mechanisms) > 0 || c.hasCertificate}
+}
 
 // Dial opens an authenticated connection with the client's settings, for code that sends its own requests.
 func (c *Client) Dial(ctx context.Context, network, address string) (net.Conn, error) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/security/scram"
 )
 
 const (
@@ -34,6 +35,15 @@ func Item(names ...string) string {
 	return base64.RawURLEncoding.EncodeToString(sum[:hashBytes])
 }
 
+// UserItem returns the item of a user in a node's list.
+func UserItem(user string) string { return Item("user", user) }
+
+// CredentialItem returns the item of a credential in a node's list.
+func CredentialItem(user string, m scram.Mechanism) string { return Item(m.String(), user) }
+
+// FirstUserItem returns the item of a credential in the list of --add-scram.
+func FirstUserItem(user string, m scram.Mechanism) string { return Item(user, m.String()) }
+
 // Valid reports whether a text can be a result of Item.
 func Valid(item string) bool {
 	hash, err := base64.RawURLEncoding.DecodeString(item)
@@ -43,9 +53,11 @@ func Valid(item string) bool {
 // IsKey reports whether a config holds a part of a list.
 func IsKey(key string) bool { return strings.HasPrefix(key, extension.AppliedKeyPrefix) }
 
-// lists returns the items of each owner.
-func lists(img *metadata.Image) map[string][]string {
-	all := map[string][]string{}
+// Lists has the items of each owner. Backups store it.
+type Lists map[string][]string
+
+func lists(img *metadata.Image) Lists {
+	all := Lists{}
 	for key, value := range img.Configs(resource) {
 		if rest, found := strings.CutPrefix(key, extension.AppliedKeyPrefix); found {
 			owner, _, _ := strings.Cut(rest, ".")

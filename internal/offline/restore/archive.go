@@ -92,7 +92,7 @@ func newArchivePlan(ctx context.Context, o *Options) (*plan, error) {
 		Partial: s.Partial, Partitions: []Partition{}, Missing: []Missing{}, MovedOffsets: append([]MovedOffset{}, s.Moved...), Warnings: append([]string{}, s.Warnings...),
 	}
 	p.old.ClusterID, p.old.Brokers = s.ClusterID, slices.Compact(slices.Sorted(slices.Values(s.Brokers)))
-	p.old.Controllers = s.Controllers
+	p.old.Controllers, p.old.GuardKeys = s.Controllers, s.Guards.Keys
 	if s.Authorizer != nil {
 		p.old.Protection = accessstate.For(*s.Authorizer)
 	}
@@ -134,7 +134,7 @@ func newArchivePlan(ctx context.Context, o *Options) (*plan, error) {
 	return p, p.checkReaders(s)
 }
 
-// accessRecords returns the ACLs and quotas of a snapshot.
+// accessRecords returns the ACLs and quotas of a snapshot, and the lists that keep removed users and ACLs from returning.
 func (p *plan) accessRecords(s *archive.Snapshot) (records []metadata.Record) {
 	for _, a := range s.ACLs {
 		b := a.Binding()
@@ -162,7 +162,7 @@ func (p *plan) accessRecords(s *archive.Snapshot) (records []metadata.Record) {
 			records = append(records, &metadata.ClientQuotaRecord{Entity: entity, Key: key, Value: q.Limits[key]})
 		}
 	}
-	return records
+	return append(records, s.Guards.Applied.Records()...)
 }
 
 func (p *plan) addArchived(from *archive.Topic) {

@@ -174,8 +174,9 @@ func (p *plan) buildImage() (*metadata.Image, error) {
 	if p.old.Protection.Has(accessstate.SomeLogins) {
 		p.warnf("the backup's cluster needed a login, so start the new brokers with listeners that need one too")
 	}
+	features := slices.Concat(p.old.Protection.RestoredFeatures(), p.old.GuardKeys.RestoredFeatures())
 	for _, id := range p.brokers {
-		records = append(records, &metadata.RegisterBrokerRecord{BrokerID: id, BrokerEpoch: brokerEpoch, Features: p.old.Protection.RestoredFeatures(), Fenced: true})
+		records = append(records, &metadata.RegisterBrokerRecord{BrokerID: id, BrokerEpoch: brokerEpoch, Features: features, Fenced: true})
 	}
 	producerID := p.old.Image.NextProducerID
 	for _, t := range p.sortedTopics() {

@@ -58,3 +58,10 @@ func TLSDialer(c config.Channel, env sasl.Env) (Dialer, error) {
 		return conn, nil
 	}, nil
 }
+
+// HasCertificate reports whether a client has a certificate to offer if it uses TLS.
+func HasCertificate(c config.Channel) bool {
+	location, _ := c.Get("ssl.keystore.location")
+	key, _ := c.Get("ssl.keystore.key")
+	return location != "" || key != ""
+}

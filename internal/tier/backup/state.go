@@ -42,6 +42,8 @@ type Metadata struct {
 
 	// Protection is what all brokers had. Copies of earlier releases lack it.
 	Protection accessstate.Protection `json:"protection,omitempty"`
+	// GuardKeys is what any broker had. Copies of earlier releases lack it.
+	GuardKeys accessstate.ListenerKeys `json:"guardKeys,omitempty"`
 
 	// Omitted names the secrets that were left out because the tier is not encrypted.
 	Omitted []string `json:"omitted,omitempty"`
@@ -58,7 +60,7 @@ const deletedMax = 10000
 // Unless withSecrets is set, it also leaves out SCRAM credentials and the configs that are or may be passwords.
 func MetadataOf(img *metadata.Image, withSecrets bool) (m Metadata) {
 	m.History, m.BrokerEpochs = lineage.Of(img).ID, map[int32]int64{}
-	m.Protection = accessstate.OfAll(img)
+	m.Protection, m.GuardKeys = accessstate.OfAll(img), accessstate.KeysOfAny(img)
 	for r := range img.Records() {
 		switch v := r.(type) {
 		case *metadata.RegisterBrokerRecord:
@@ -91,7 +93,7 @@ func MetadataOf(img *metadata.Image, withSecrets bool) (m Metadata) {
 			if v.ResourceType == metadata.ResourceBroker && v.ResourceName == extension.MovesBroker { // a rebuilt cluster has no moves
 				continue
 			}
-			if !withSecrets && v.ResourceType == metadata.ResourceBroker && applied.IsKey(v.Name) { // the omitted users must not count as removed
+			if !withSecrets && v.ResourceType == metadata.ResourceBroker && applied.IsKey(v.Name) { // added below
 				continue
 			}
 			if !withSecrets && v.ResourceType == metadata.ResourceBroker && v.Name != extension.RegistryProgressKey && v.Value != nil &&
@@ -101,6 +103,11 @@ func MetadataOf(img *metadata.Image, withSecrets bool) (m Metadata) {
 			}
 		}
 		m.Records = append(m.Records, metadata.Append(nil, r, metadata.LevelCurrent))
+	}
+	if !withSecrets {
+		for _, r := range applied.WithoutUsers(img).Records() {
+			m.Records = append(m.Records, metadata.Append(nil, r, metadata.LevelCurrent))
+		}
 	}
 	slices.SortFunc(m.Omitted, strings.Compare)
 	m.Omitted = slices.Compact(m.Omitted)

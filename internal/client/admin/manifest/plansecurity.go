@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/metadata/applied"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
 )
@@ -46,14 +47,14 @@ func (p *planner) users(ctx context.Context) error {
 
 // user plans the credentials of a user. stored has those of the cluster.
 func (p *planner) user(ctx context.Context, u userSpec, stored map[scram.Mechanism]admin.StoredPassword) error {
-	removed := len(stored) == 0 && p.staysRemoved(userItem(u.name), fmt.Sprintf("user %q", u.name))
+	removed := len(stored) == 0 && p.staysRemoved(applied.UserItem(u.name), fmt.Sprintf("user %q", u.name))
 	kept := removed || p.keepsChangedPassword(u, stored)
 	if len(stored) > 0 {
-		p.given(userItem(u.name), nil)
+		p.given(applied.UserItem(u.name), nil)
 	}
 	var changed []scram.Mechanism
 	for _, m := range u.mechanisms {
-		item := credentialItem(u.name, m)
+		item := applied.CredentialItem(u.name, m)
 		exists := stored[m].Iterations > 0
 		if exists || kept && p.applied[item] {
 			p.given(item, nil)
@@ -67,7 +68,7 @@ func (p *planner) user(ctx context.Context, u userSpec, stored map[scram.Mechani
 			changed = append(changed, m)
 		default:
 			p.given(item, change)
-			p.given(userItem(u.name), change)
+			p.given(applied.UserItem(u.name), change)
 		}
 	}
 	if changed == nil {

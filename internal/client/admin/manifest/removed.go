@@ -9,7 +9,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata/applied"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
-	"github.com/gregor-kafka/gregor/internal/security/scram"
 )
 
 // This file keeps a startup from adding the users and Allow ACLs that an operator has removed. See package applied.
@@ -19,9 +18,6 @@ type grant struct {
 	item     string
 	creation *Change // nil if the cluster has it, or has had it
 }
-
-func userItem(user string) string                          { return applied.Item("user", user) }
-func credentialItem(user string, m scram.Mechanism) string { return applied.Item(m.String(), user) }
 
 func aclItem(b acl.Binding) string {
 	return applied.Item("acl", fmt.Sprint(int(b.Type), int(b.Kind), int(b.Operation)), b.Name, string(b.Principal), b.Host)
