@@ -23,7 +23,7 @@ func (s *Server) initProducerID(ctx context.Context, r *Request, req *kmsg.InitP
 	case (req.ProducerID == -1) != (req.ProducerEpoch == -1):
 		err = kerr.InvalidRequest
 	case req.TransactionalID != nil:
-		p, err = s.Transactions.Init(ctx, *req.TransactionalID, txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}, req.TransactionTimeoutMillis)
+		p, err = s.Transactions.Init(ctx, *req.TransactionalID, txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}, req.TransactionTimeoutMillis, creatorOf(r))
 	default:
 		p.ID, err = s.ProducerIDs.Next(ctx)
 	}

@@ -39,6 +39,7 @@ func (s *Server) addPartitionsToTxn(ctx context.Context, r *Request, req *kmsg.A
 func (s *Server) addToOne(ctx context.Context, r *Request, x *kmsg.AddPartitionsToTxnRequestTransaction) kmsg.AddPartitionsToTxnResponseTransaction {
 	add := &txn.AddRequest{
 		ID: x.TransactionalID, Producer: txn.Producer{ID: x.ProducerID, Epoch: x.ProducerEpoch}, VerifyOnly: x.VerifyOnly, Version: transactionVersion(r.Version >= 4),
+		By: creatorOf(r),
 	}
 	for _, t := range x.Topics {
 		add.Partitions = txn.AppendPartitions(add.Partitions, t.Topic, t.Partitions)
@@ -66,6 +67,8 @@ func (s *Server) addExisting(ctx context.Context, from *Request, r *txn.AddReque
 			errs[i], all = errTopicDenied, false
 		} else if img.Partition(p) == nil {
 			errs[i], all = kerr.UnknownTopicOrPartition, false
+		} else {
+			r.Partitions[i].Topic = img.Topic(p.Topic).Name // all transactions share this copy
 		}
 	}
 	if !all {

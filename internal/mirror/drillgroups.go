@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -186,7 +187,7 @@ func (l *link) abortTransactions(ctx context.Context, q *mirroring.DrillQuery) e
 		return x.State == txn.Ongoing && (slices.ContainsFunc(x.Partitions, discarded) || slices.Contains(q.Producers, x.Producer.ID))
 	})
 	for _, x := range open {
-		_, errInit := l.m.o.Transactions.Init(ctx, x.ID, txn.NoProducer, x.TimeoutMs)
+		_, errInit := l.m.o.Transactions.Init(ctx, x.ID, txn.NoProducer, x.TimeoutMs, statebudget.Creator{})
 		err = cmp.Or(err, errInit)
 	}
 	return err

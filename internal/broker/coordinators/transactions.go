@@ -10,6 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/rpc"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -48,6 +49,7 @@ func (cs *Set) makeTransactions(c *config.Broker) {
 		ConcurrentWait: c.Milliseconds("add.partitions.to.txn.retry.backoff.max.ms"),
 		MaxBatch:       cs.maxMessageBytes(topic.TransactionState),
 		Frozen:         cs.opts.ReadOnly,
+		Memory:         cs.opts.Pools.State.Account(statebudget.TransactionalIDs),
 		Holds:          cs.opts.Holds,
 		Logger:         cs.opts.Logger,
 	})

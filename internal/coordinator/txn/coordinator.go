@@ -14,10 +14,11 @@ import (
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/metrics"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
-// Options configure a Coordinator. All fields except MaxBatch are required.
+// Options configure a Coordinator. All fields except MaxBatch and Memory are required.
 type Options struct {
 	Log        coordinator.Log // the partitions of __transaction_state
 	Partitions func() int32    // its partition count; 0 while the topic does not exist
@@ -46,14 +47,18 @@ type Options struct {
 	MaxBatch       func() int    // current max.message.bytes of the topic
 	Frozen         bool          // loaded transactions keep their state: no markers, timeouts or expiration
 	Logger         *slog.Logger
+
+	Memory *statebudget.Account // limits the IDs, and the partitions of their transactions
 }
 
 // A Coordinator is this broker's part of the transaction coordinator. All methods may be called concurrently. They
-// return the errors of this package and of package coordinator, an AppendError, or an error from Options.NewProducerID.
+// return the errors of this package and of package coordinator, an AppendError, statebudget.ErrFull, or an error from
+// Options.NewProducerID.
 type Coordinator struct {
 	Times Times
 
 	o       Options
+	memory  memory
 	runtime *coordinator.Runtime[*shard]
 }
 
@@ -63,6 +68,7 @@ type Times struct{ Committed, Aborted metrics.Histogram }
 // New returns a coordinator that does not lead any partition yet.
 func New(o Options) *Coordinator {
 	c := &Coordinator{o: o}
+	c.memory.account = o.Memory
 	c.runtime = coordinator.New(coordinator.Options[*shard]{
 		Topic:    topic.TransactionState,
 		Log:      o.Log,
@@ -85,7 +91,9 @@ func (c *Coordinator) Close() { c.runtime.Close() }
 
 // Init handles InitProducerId. expected is the producer that requests an epoch bump, or NoProducer for a new producer.
 // Init aborts an open transaction.
-func (c *Coordinator) Init(ctx context.Context, id string, expected Producer, timeoutMs int32) (Producer, error) {
+func (c *Coordinator) Init(
+	ctx context.Context, id string, expected Producer, timeoutMs int32, by statebudget.Creator,
+) (Producer, error) {
 	validTimeout := timeoutMs > 0 && int64(timeoutMs) <= c.o.MaxTimeout.Milliseconds()
 	if id != "" && !validTimeout { // an empty ID fails with ErrInvalidID below, whatever its timeout is
 		return NoProducer, ErrInvalidTimeout
@@ -94,11 +102,17 @@ func (c *Coordinator) Init(ctx context.Context, id string, expected Producer, ti
 	for range 2 {
 		x, err := c.changeWithNewID(ctx, id, func(newID int64) transition {
 			return func(x Transaction, _ int64) (Transaction, bool, error) {
+				if x.State == Dead {
+					if err := c.memory.admitID(x, by); err != nil {
+						return x, false, err
+					}
+				}
 				next, err := x.initialized(expected, timeoutMs, newID, c.o.Level())
 				return next, true, err
 			}
 		})
 		if err != nil {
+			c.o.Memory.Warn(c.o.Logger, err, by)
 			return NoProducer, err
 		}
 		if x.State == Empty {
@@ -112,9 +126,10 @@ func (c *Coordinator) Init(ctx context.Context, id string, expected Producer, ti
 type AddRequest struct {
 	ID         string
 	Producer   Producer
-	Partitions []topic.Partition
-	VerifyOnly bool  // only check that the partitions have been added
-	Version    int16 // transaction version: 0 or 2
+	Partitions []topic.Partition // the names of the topics are kept, so they should be those of the metadata
+	VerifyOnly bool              // only check that the partitions have been added
+	Version    int16             // transaction version: 0 or 2
+	By         statebudget.Creator
 }
 
 // Add handles AddPartitionsToTxn and AddOffsetsToTxn. It returns an error or nil for each partition.
@@ -129,10 +144,14 @@ func (c *Coordinator) Add(ctx context.Context, r *AddRequest) []error {
 			return x, false, err
 		}
 		next := x.withPartitions(r.Partitions, r.Version, nowMs)
+		if err := c.memory.admitPartitions(x, next, r.By); err != nil {
+			return x, false, err
+		}
 		// Adding a partition that the transaction already has needs no write.
 		changed := x.State != Ongoing || len(next.Partitions) > len(x.Partitions)
 		return next, changed, nil
 	})
+	c.o.Memory.Warn(c.o.Logger, err, r.By)
 	errs := make([]error, len(r.Partitions))
 	for i, p := range r.Partitions {
 		// ErrNotAdded concerns only the partitions that the transaction lacks. Any other error concerns all of them.

@@ -57,7 +57,7 @@ func TestVerifyOnlyDoesNotBeginTransaction(t *testing.T) {
 func TestRequestValidation(t *testing.T) {
 	withHarness(t, func(h *harness) {
 		init := func(id string, timeoutMs int32) any {
-			return valueOrError(h.Init(h.t.Context(), id, NoProducer, timeoutMs))
+			return valueOrError(h.Init(h.t.Context(), id, NoProducer, timeoutMs, creator))
 		}
 		h.want(init("x", 1), coordinator.ErrNotCoordinator)
 		h.Lead(0, 0)
@@ -171,8 +171,8 @@ func TestRequestsWaitForMarkers(t *testing.T) {
 
 		ctx, cancel := context.WithTimeout(h.t.Context(), time.Millisecond)
 		defer cancel()
-		h.want(valueOrError(h.Init(ctx, "x", NoProducer, 1)), ErrConcurrent)
-		h.want(valueOrError(h.Init(h.t.Context(), "other", NoProducer, 1)), Producer{1, 0})
+		h.want(valueOrError(h.Init(ctx, "x", NoProducer, 1, creator)), ErrConcurrent)
+		h.want(valueOrError(h.Init(h.t.Context(), "other", NoProducer, 1, creator)), Producer{1, 0})
 		h.want(time.Since(start), 3*h.o.ConcurrentWait+time.Millisecond)
 
 		// A prepared transaction neither times out nor expires.
@@ -210,7 +210,7 @@ func TestCompletionSharesTheNextWrite(t *testing.T) {
 		h.want([]any{whileMarking(func() any { return h.end(p, true, 0) }), h.state(), h.add(p)}, []any{p, CompleteCommit, nil})
 		ctx, cancel := context.WithTimeout(h.t.Context(), time.Microsecond)
 		defer cancel()
-		h.want(whileMarking(func() any { return valueOrError(h.Init(ctx, "x", NoProducer, 1)) }), ErrConcurrent)
+		h.want(whileMarking(func() any { return valueOrError(h.Init(ctx, "x", NoProducer, 1, creator)) }), ErrConcurrent)
 		time.Sleep(markerDelay + 2*completionDelay)
 		h.want(h.state(), CompleteCommit)
 	})

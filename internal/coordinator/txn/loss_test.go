@@ -151,7 +151,7 @@ func TestAbortIsSyncedFirst(t *testing.T) {
 		aborted := make(chan any, 1)
 		go func() { aborted <- h.end(p, false, 0) }()
 		h.want([]int{len(h.markersAfter(time.Second)), len(aborted)}, []int{0, 0})
-		_, err := h.Init(h.t.Context(), "y", NoProducer, 1000)
+		_, err := h.Init(h.t.Context(), "y", NoProducer, 1000, creator)
 		h.want(err, nil)
 		close(h.syncGate)
 		h.want([]any{<-aborted, len(h.markersAfter(time.Second))}, []any{p, 1})

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/support/invariant"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 )
 
 // A shard is the state of one partition of __transaction_state. It implements coordinator.StateMachine.
@@ -22,6 +24,14 @@ type shard struct {
 	// entry in ids that has no write in flight.
 	ids    map[string]*entry
 	timers coordinator.Timers[string]
+
+	memory  *memory
+	counted footprint  // Invariant: from Loaded to Stop, it is the sum of the entries in ids.
+	idsPeak int        // the most entries that the map ids has had
+	names   topicNames // nil once the shard has loaded
+
+	aborting  int       // the entries that have timedOut set
+	lastAbort time.Time // when the latest of them timed out
 }
 
 // An entry holds the committed state of a transactional ID and tracks the work in progress for it.
@@ -31,8 +41,9 @@ type entry struct {
 	Transaction
 	writing        bool
 	markersWritten bool          // the transaction is prepared, and all its markers have been written
+	timedOut       bool          // Tick has begun to abort the transaction, and its markers are not written yet
+	mayResume      bool          // what began at began may be the rest of a transaction whose start was lost
 	began          time.Time     // when this shard began the transaction (monotonic clock); zero if it may be older
-	mayResume      bool          // what began then may be the rest of a transaction whose start was lost
 	changed        chan struct{} // closed when the next write completes; nil if no request is waiting
 	// loadedCommit is the producer, with its bumped epoch, of the last complete commit of transaction version 2 that
 	// was replayed. Kafka can complete a commit without its markers while it shuts down.
@@ -62,6 +73,8 @@ func (c *Coordinator) newShard(partition int32) *shard {
 		partition: partition,
 		tail:      c.o.Tail(partition),
 		ids:       map[string]*entry{},
+		memory:    &c.memory,
+		names:     topicNames{},
 	}
 }
 
@@ -69,16 +82,17 @@ func (c *Coordinator) newShard(partition int32) *shard {
 func (s *shard) Replay(r coordinator.Replayed) error {
 	x, err := parse(r.Record)
 	x.loss = s.tail.lossAfter(x, r.Offset)
+	s.names.share(x.Partitions)
 	switch e := s.ids[x.ID]; {
 	case err != nil:
 		return err
 	case x.State == Dead:
-		delete(s.ids, x.ID)
+		s.forget(x.ID)
 	case e != nil:
 		x.ID = e.ID // the map's key stays the only copy
 		e.Transaction = x
 	default:
-		s.ids[x.ID] = &entry{Transaction: x}
+		s.remember(&entry{Transaction: x})
 	}
 	// Kafka may have stored this state without writing the markers. Later records of the ID must not hide that from an
 	// inquiry.
@@ -93,22 +107,62 @@ func (s *shard) EndTransaction(int64, bool) {}
 
 // Loaded resumes the prepared transactions, and starts the timers of all others.
 func (s *shard) Loaded(step *coordinator.Step) {
-	if s.o.Frozen {
-		return
-	}
+	s.names = nil
 	for _, e := range s.ids {
-		s.schedule(step, e, s.o.OverdueDelay)
+		s.count(footprint{}, e.footprint())
+		if !s.o.Frozen {
+			s.schedule(step, e, s.o.OverdueDelay)
+		}
 	}
 }
 
-func (s *shard) Deadline() (time.Time, bool) { return s.timers.Next() }
+// All IDs of a shard can be due at once after a downtime. Acting on them takes several times their own memory, so the
+// shard does it in portions.
+const (
+	timersPerTick = 64
+	abortingMax   = 8
+	// abortInterval is the time between further aborts. The markers of the earlier ones may wait for an offline partition,
+	// which must not keep the transactions of other partitions open.
+	abortInterval = 100 * time.Millisecond
+)
+
+func (s *shard) Deadline() (time.Time, bool) {
+	at, ok := s.timers.Next()
+	if resume := s.pausedUntil(); resume.After(at) {
+		return resume, ok
+	}
+	return at, ok
+}
+
+// pausedUntil returns the time before which no timer fires.
+func (s *shard) pausedUntil() time.Time {
+	if s.aborting < abortingMax {
+		return time.Time{}
+	}
+	return s.lastAbort.Add(abortInterval)
+}
+
+// endTimeout records that the abort of a transaction that timed out no longer occupies the shard.
+func (s *shard) endTimeout(e *entry) {
+	if e.timedOut {
+		e.timedOut = false
+		s.aborting--
+	}
+}
 
 // expiryRetry is how long the expiration of an ID is postponed while the node does not trust its clock.
 const expiryRetry = time.Minute
 
 // Tick acts on the timers that are due: it completes a transaction, aborts one that has timed out, or expires an ID.
 func (s *shard) Tick(step *coordinator.Step) {
-	for id, ok := s.timers.PopDue(step.Now); ok; id, ok = s.timers.PopDue(step.Now) {
+	for range timersPerTick {
+		if s.pausedUntil().After(step.Now) {
+			return
+		}
+		id, ok := s.timers.PopDue(step.Now)
+		if !ok {
+			return
+		}
 		e := s.ids[id]
 		next := deadTransaction(id) // an ID without a transaction has expired
 		switch {
@@ -121,6 +175,9 @@ func (s *shard) Tick(step *coordinator.Step) {
 				"producer", e.Producer.ID,
 				"timeout_ms", e.TimeoutMs)
 			next = e.fenced(s.o.Level())
+			e.timedOut = true
+			s.aborting++
+			s.lastAbort = step.Now
 		case s.o.Holds.Stops(hold.TrustClock, hold.AnyTopic):
 			s.timers.Set(id, step.Now.Add(expiryRetry))
 			continue
@@ -131,6 +188,7 @@ func (s *shard) Tick(step *coordinator.Step) {
 
 // Stop wakes the waiting requests, so that they learn at once that this broker no longer coordinates their IDs.
 func (s *shard) Stop(error) {
+	s.count(s.counted, footprint{})
 	for _, e := range s.ids {
 		e.wake()
 	}
@@ -174,7 +232,7 @@ func (s *shard) find(id string) *entry {
 func (s *shard) apply(step *coordinator.Step, id string, r transition, reply func(result)) {
 	e := s.find(id)
 	next, write, err := r(e.settled(), step.NowMs())
-	rejected := err != nil && err != errNeedsID
+	rejected := err != nil && err != errNeedsID && !errors.Is(err, statebudget.ErrFull)
 	succeedsAsIs := !write && err == nil && !e.writing && !e.markersWritten
 	switch {
 	case step.Postpone(!succeedsAsIs): // only such a request runs early
@@ -229,7 +287,10 @@ func (s *shard) writeAll(step *coordinator.Step, e *entry, states []Transaction,
 		records[i] = next.record(s.o.Level(), s.o.ReadsTags())
 		previous = entry{Transaction: *next}
 	}
-	s.ids[e.ID] = e // a new ID is added now, so that further requests find its write in flight
+	if e.State == Dead { // a new ID is added now, so that further requests find its write in flight
+		s.remember(e)
+		s.count(footprint{}, e.footprint())
+	}
 	e.writing = true
 	s.timers.Cancel(e.ID) // Tick would start a second write
 	step.Write(records, func(step *coordinator.Step, _ int64, err error) {
@@ -240,6 +301,7 @@ func (s *shard) writeAll(step *coordinator.Step, e *entry, states []Transaction,
 			}
 		} else {
 			err = &AppendError{e.ID, err}
+			s.endTimeout(e)
 		}
 		// Also after an error, because the timer of the old state was canceled above.
 		s.schedule(step, e, writeRetryBackoff)
@@ -276,6 +338,7 @@ func (s *shard) committed(step *coordinator.Step, e *entry, next Transaction) {
 		e.began = step.Now
 		e.mayResume = next.loss != noLoss
 	}
+	s.count(e.footprint(), next.footprint())
 	e.Transaction = next
 	e.markersWritten = false
 }
@@ -287,7 +350,8 @@ func (s *shard) schedule(step *coordinator.Step, e *entry, overdueDelay time.Dur
 	var due time.Time
 	switch {
 	case e.State == Dead: // the ID has expired, or its first write has failed
-		delete(s.ids, e.ID)
+		s.forget(e.ID)
+		s.count(e.footprint(), footprint{})
 		return
 	case e.markersWritten:
 		// Only the write that completes the transaction has failed. It is overdue, and Tick repeats it.
@@ -343,6 +407,7 @@ func (s *shard) writeMarkers(step *coordinator.Step, e *entry) {
 			s.times.Aborted.Observe(took)
 		}
 		e.markersWritten = true
+		s.endTimeout(e)
 		// A request that is waiting usually begins the next transaction. If the two share a write, they share its syncs.
 		if e.changed != nil && next.Producer == e.completed().Producer {
 			s.timers.Set(e.ID, step.Now.Add(completionDelay)) // in case the request has given up

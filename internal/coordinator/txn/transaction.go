@@ -206,6 +206,9 @@ func (x Transaction) withPartitions(partitions []topic.Partition, version int16,
 	all := slices.Concat(x.Partitions, partitions)
 	slices.SortFunc(all, topic.Partition.Compare)
 	x.Partitions = slices.Compact(all)
+	if len(x.Partitions) < len(all) { // a request can repeat a partition any number of times
+		x.Partitions = slices.Clone(x.Partitions)
+	}
 	x.version = version
 	return x
 }

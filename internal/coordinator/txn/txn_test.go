@@ -214,7 +214,7 @@ func valueOrError(v any, err error) any {
 }
 
 func (h *harness) init(expected Producer) any {
-	return valueOrError(h.Init(h.t.Context(), "x", expected, 60_000))
+	return valueOrError(h.Init(h.t.Context(), "x", expected, 60_000, creator))
 }
 
 func (h *harness) add(p Producer) error {
@@ -233,8 +233,8 @@ func (h *harness) state() any {
 func TestInit(t *testing.T) {
 	withHarness(t, func(h *harness) {
 		p := h.begin(maxProducerEpoch - 3)
-		h.want(valueOrError(h.Init(h.t.Context(), "", NoProducer, 1)), ErrInvalidID)
-		h.want(valueOrError(h.Init(h.t.Context(), "x", NoProducer, 3_600_001)), ErrInvalidTimeout)
+		h.want(valueOrError(h.Init(h.t.Context(), "", NoProducer, 1, creator)), ErrInvalidID)
+		h.want(valueOrError(h.Init(h.t.Context(), "x", NoProducer, 3_600_001, creator)), ErrInvalidTimeout)
 		h.want(h.add(p), nil)
 		h.want(h.init(Producer{100, 7}), ErrFenced)
 		h.want(h.state(), Ongoing)

@@ -21,6 +21,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 	"github.com/gregor-kafka/gregor/internal/telemetry"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -206,6 +207,9 @@ func OfTxn(err error, knowsFenced bool) int16 {
 	if _, failed := errors.AsType[*txn.AppendError](err); failed {
 		_, k := kafkaErrors(err)
 		return k.Code
+	}
+	if errors.Is(err, statebudget.ErrFull) { // every client retries after this code
+		return kerr.CoordinatorNotAvailable.Code
 	}
 	if !knowsFenced && errors.Is(err, txn.ErrFenced) {
 		return kerr.InvalidProducerEpoch.Code

@@ -17,6 +17,7 @@ type Account struct {
 	used     atomic.Int64
 	idle     atomic.Int64  // an estimate, which may exceed used
 	part     atomic.Uint64 // the bits of a float64; see SetPart
+	warned   atomic.Int64  // when Warn last logged, in Unix nanoseconds
 	creators creators
 }
 
