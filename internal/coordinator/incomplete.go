@@ -41,6 +41,7 @@ func (s *shard[M]) readRepaired() (machine M, count int, err error) {
 			return machine, count, err
 		}
 		if err := s.awaitRepair(incomplete); err != nil {
+			machine.Stop(ErrNotCoordinator)
 			return machine, count, err
 		}
 		if !incomplete.Repaired() {
@@ -50,6 +51,7 @@ func (s *shard[M]) readRepaired() (machine M, count int, err error) {
 			s.rt.wg.Go(func() { s.reloadAfterRepair(incomplete) })
 			return machine, count, nil
 		}
+		machine.Stop(ErrNotCoordinator)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -25,6 +26,10 @@ type Options[M StateMachine] struct {
 	Codec    record.Codec            // compression of the batches
 	Loaders  int                     // number of logs that are replayed concurrently; default one per CPU, from 4 to 16
 	Logger   *slog.Logger            // nil disables logging
+
+	// Memory is the account in which the state machines count their state. A partition that does not fit into the
+	// node's memory stays in the loading phase (docs/decisions/0049). Nil means no limit.
+	Memory *statebudget.Account
 }
 
 func (o *Options[M]) setDefaults() {

@@ -35,6 +35,7 @@ type StateMachine interface {
 	// Tick handles the timers that are due at step.Now.
 	Tick(step *Step)
 	// Stop fails all requests that are waiting in the state machine with err. The state machine is not used afterwards.
+	// Stop is called once for every state machine, also for one whose load was abandoned before Loaded.
 	Stop(err error)
 }
 

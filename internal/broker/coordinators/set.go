@@ -88,6 +88,7 @@ func (cs *Set) Owns(topicName string) bool { return cs.byTopic[topicName] != nil
 
 // Apply passes a metadata change to the coordinators. The replicas must have applied it.
 func (cs *Set) Apply(d *metadata.Delta) {
+	cs.limitForFailover(d)
 	cs.Groups.Apply(d)
 	cs.ShareCoordinator.Apply(d)
 }

@@ -18,6 +18,7 @@ type Account struct {
 	idle     atomic.Int64  // an estimate, which may exceed used
 	part     atomic.Uint64 // the bits of a float64; see SetPart
 	warned   atomic.Int64  // when Warn last logged, in Unix nanoseconds
+	smallest atomic.Int64  // see SetReplicaHeap
 	creators creators
 }
 
@@ -46,10 +47,18 @@ func (a *Account) SetIdle(bytes int64) {
 }
 
 // SetPart scales the limit, for state that a failover can move to another node: that node must be able to hold this
-// state besides its own. part is at most 1.
+// state besides its own. part is above 0, and at most 1.
 func (a *Account) SetPart(part float64) {
 	if a != nil {
 		a.part.Store(math.Float64bits(part))
+	}
+}
+
+// SetReplicaHeap lowers the limit to what the smallest node can hold that may have to take the state over. heap is that
+// node's heap limit, or 0 if none has one.
+func (a *Account) SetReplicaHeap(heap int64) {
+	if a != nil {
+		a.smallest.Store(heap)
 	}
 }
 
@@ -63,16 +72,61 @@ func (a *Account) Used() int64 {
 
 func (a *Account) active() int64 { return max(a.used.Load()-a.idle.Load(), 0) }
 
+// reserved returns what the other kinds must leave to this one: its active state, and what a failover may add to that.
+func (a *Account) reserved() int64 {
+	active := a.active()
+	afterFailover := int64(float64(active) / math.Float64frombits(a.part.Load()))
+	return max(active, min(afterFailover, a.ledger.Heap()/mostDivisor))
+}
+
+// smallestHeap returns the lower of the node's heap limit and that of SetReplicaHeap, or 0 if there is neither.
+func (a *Account) smallestHeap() int64 {
+	if a == nil {
+		return 0
+	}
+	own, other := a.ledger.Heap(), a.smallest.Load()
+	if own == 0 || other == 0 {
+		return own + other
+	}
+	return min(own, other)
+}
+
 // Limit returns how many bytes the kind may use now, or NoLimit. It falls when other kinds grow.
 func (a *Account) Limit() int64 {
+	smallest := a.smallestHeap()
+	if smallest == 0 {
+		return NoLimit
+	}
+	limit := float64(smallest / mostDivisor)
+	if heap := a.ledger.Heap(); heap > 0 {
+		_, reserved := a.ledger.totals()
+		left := heap/allDivisor - (reserved - a.reserved())
+		limit = float64(min(max(left, heap/leastDivisor), heap/mostDivisor)) * (float64(smallest) / float64(heap))
+	}
+	return int64(limit * math.Float64frombits(a.part.Load()))
+}
+
+// Headroom returns how many bytes existing state may gain above the Limit, or 0 if there is no limit. It does not depend
+// on the other kinds.
+func (a *Account) Headroom() int64 {
+	smallest := a.smallestHeap()
+	if smallest == 0 {
+		return 0
+	}
+	return int64(float64(smallest/headroomDivisor) * math.Float64frombits(a.part.Load()))
+}
+
+// RoomToLoad returns how many more bytes the owner can load from a log before the node risks being killed, or NoLimit.
+// The result is negative only if the kind has more than it could ever have been admitted with this heap limit.
+func (a *Account) RoomToLoad() int64 {
 	if a == nil || a.ledger.Heap() == 0 {
 		return NoLimit
 	}
 	heap := a.ledger.Heap()
-	_, active := a.ledger.totals()
-	left := heap/allDivisor - (active - a.active())
-	limit := min(max(left, heap/leastDivisor), heap/mostDivisor)
-	return int64(float64(limit) * math.Float64frombits(a.part.Load()))
+	used, _ := a.ledger.totals()
+	ofAll := heap - heap/4 - used
+	ofOwn := heap/mostDivisor + heap/headroomDivisor - a.Used()
+	return max(ofAll, ofOwn)
 }
 
 // Excess returns how many bytes of idle state the owner should drop. That leaves an eighth of the limit for new state.
@@ -85,6 +139,9 @@ func (a *Account) Excess() int64 {
 	aboveOwn := a.Used() - (limit - limit/8)
 	// Idle state lowers no other kind's limit, so it has to go when all kinds together are above theirs.
 	aboveAll := min(used-a.ledger.Heap()/allDivisor, a.Used()-a.ledger.Heap()/leastDivisor)
+	if a.ledger.Heap() == 0 { // the limit is that of a replica
+		aboveAll = 0
+	}
 	return max(aboveOwn, aboveAll, 0)
 }
 

@@ -44,6 +44,8 @@ const (
 	allDivisor   = 3
 	mostDivisor  = 4
 	leastDivisor = 32
+
+	headroomDivisor = 16 // see Account.Headroom
 )
 
 // NoLimit is the limit of an account if the node has no heap limit.
@@ -93,11 +95,11 @@ func (l *Ledger) Accounts() (all []*Account) {
 	return all
 }
 
-// totals returns the bytes of all state, and of the part that is not idle.
-func (l *Ledger) totals() (used, active int64) {
+// totals returns the bytes of all state, and those that the accounts have reserved.
+func (l *Ledger) totals() (used, reserved int64) {
 	for k := range l.accounts {
 		used += l.accounts[k].Used()
-		active += l.accounts[k].active()
+		reserved += l.accounts[k].reserved()
 	}
-	return used, active
+	return used, reserved
 }

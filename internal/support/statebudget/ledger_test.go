@@ -85,3 +85,30 @@ func TestMainCreator(t *testing.T) {
 	f(func(int) Creator { return Creator{"User:web", "page"} }, Creator{"User:web", "page"})
 	f(func(i int) Creator { return Creator{"User:cron", fmt.Sprint(i)} }, Creator{Principal: "User:cron"})
 }
+
+func TestOtherKindsLeaveRoomForAFailover(t *testing.T) {
+	l := New(heap)
+	for _, k := range []Kind{Groups, TransactionalIDs} {
+		l.Account(k).SetPart(0.25)
+		fill(t, l.Account(k))
+	}
+	if used, _ := l.totals(); 4*used != heap/3 {
+		t.Errorf("four such nodes have %d bytes, want %d", 4*used, heap/3)
+	}
+}
+
+func TestSmallestReplicaSetsTheLimit(t *testing.T) {
+	f := func(own, replica, want int64) {
+		t.Helper()
+		a := New(own).Account(Groups)
+		a.SetReplicaHeap(replica)
+		a.Add(1024)
+		if a.Limit() != want || a.Headroom() != want/4 || a.Excess() != 0 {
+			t.Errorf("got the limit %d, headroom %d and excess %d, want the limit %d", a.Limit(), a.Headroom(), a.Excess(), want)
+		}
+	}
+	f(8*heap, heap, heap/4)
+	f(0, heap, heap/4)
+	f(heap, 8*heap, heap/4)
+	f(heap, 0, heap/4)
+}
