@@ -83,6 +83,7 @@ func (b *Broker) openLogDirs(ctx context.Context, c *config.Broker) error {
 	lc.FS, lc.Caches, lc.Random, lc.Logger = b.fs, b.pools.Caches, b.env.Random("log directories"), b.logger
 	lc.Space, lc.OnSpace = b.space, b.sampler.ObserveSpace
 	lc.Now, lc.OnDirFailure = b.env.Now, b.dirFailed
+	lc.State = b.pools.State
 	lc.JournalMemory = b.pools.Journals()
 	lc.ReplaceLog = func(p topic.Partition, open func() (*commitlog.Log, error)) error {
 		return b.replicas.ReplaceLog(p, open)

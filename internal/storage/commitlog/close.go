@@ -43,7 +43,7 @@ func (l *Log) close(flush func() error, closeSegment func(*segment.Segment) erro
 	if l.mu.closed { // a second Close succeeds, although prepare has returned ErrClosed
 		return nil
 	}
-	l.mu.closed = true
+	l.markClosedLocked()
 	l.setFailure(&StorageError{l.partition, "use", ErrClosed})
 	for _, s := range l.offsets.Load().segments {
 		err = errors.Join(err, closeSegment(s))
@@ -82,7 +82,7 @@ func (l *Log) Abandon() {
 	l.setFailure(&StorageError{l.partition, "use", ErrClosed})
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.closed = true
+	l.markClosedLocked()
 	for _, s := range l.offsets.Load().segments {
 		s.Abandon()
 	}
@@ -98,7 +98,7 @@ func (l *Log) Delete() error {
 	l.flush.await() // a running sync has the files open
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.closed = true
+	l.markClosedLocked()
 	var err error
 	for _, s := range l.offsets.Load().segments {
 		err = errors.Join(err, s.Remove())

@@ -10,7 +10,7 @@ import (
 // A Config holds the topic settings that concern a log, under Kafka's names (Kafka class LogConfig). It is a value: use
 // Log.SetConfig to change the settings of a log.
 type Config struct {
-	SegmentBytes       int   // segment.bytes: only a segment with one replicated batch grows beyond it
+	SegmentBytes       int   // segment.bytes: exceeded by one replicated batch, or if a roll is postponed
 	SegmentMs          int64 // segment.ms: span of record timestamps that rolls a segment
 	SegmentJitterMs    int64 // segment.jitter.ms: random reduction of segment.ms
 	SegmentIndexBytes  int   // segment.index.bytes: size limit of one index file
@@ -72,12 +72,15 @@ const (
 	CompactByHeader                              // the record with the highest version in a header
 )
 
+// defaultIndexBytes is the default of segment.index.bytes.
+const defaultIndexBytes = 10 << 20
+
 // DefaultConfig returns Kafka's defaults.
 func DefaultConfig() Config {
 	return Config{
 		SegmentBytes:                1 << 30,
 		SegmentMs:                   7 * 24 * 3600 * 1000,
-		SegmentIndexBytes:           10 << 20,
+		SegmentIndexBytes:           defaultIndexBytes,
 		IndexIntervalBytes:          4096,
 		FlushMessages:               math.MaxInt64,
 		FlushMs:                     FlushSoon,

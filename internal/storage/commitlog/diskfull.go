@@ -10,6 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/support/metrics"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -49,6 +50,10 @@ type Disk struct {
 	// Journal, if not nil, makes the small appends of durable logs durable. It must be set before a log is opened.
 	Journal *journal.Journal
 
+	// State, if not nil, counts and limits the memory of the logs.
+	State *statebudget.Ledger
+
+	rollWarned atomic.Int64           // see warnOfPostponedRoll
 	lastConfig atomic.Pointer[Config] // see shareConfig
 }
 

@@ -132,7 +132,9 @@ func (l *Log) flushSealed() (err error) {
 	for pending := int32(1); pending > 0; pending = l.flush.rolls.Add(-pending) {
 		err = l.syncOnce(l.syncSealed)
 	}
-	l.listSealed()
+	if !l.listingCanWait() {
+		l.listSealed()
+	}
 	return err
 }
 

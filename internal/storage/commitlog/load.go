@@ -200,4 +200,5 @@ func (l *Log) start(r *recovery.Result) {
 	l.bytesTruncated = r.BytesTruncated
 	l.startSegmentLocked(r.Segments[len(r.Segments)-1].BaseOffset(), l.config.Load())
 	l.offsets.publish(l.offsets.begin(r.LogStart, r.End, r.RecoveryPoint, r.Segments), l.mu.producers)
+	l.countSegments(len(r.Segments) - 1)
 }

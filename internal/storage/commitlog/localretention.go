@@ -116,6 +116,9 @@ func (l *Log) planLocalRetention(
 	uploaded := min(l.TieredEnd()+1, o.LastStable)
 	limit := l.retentionState().localLimit.Load()
 	count, reason, roll = o.leavingDisk(infos, c, uploaded, now)
+	if o.active().Size() < ordinarySize && l.isRemoteFull(c) {
+		roll = false // it would free little of the disk, and make one more remote segment at each check
+	}
 	if limit != nil && count > 0 {
 		count, reason, _ = o.leavingDisk(infos, c, min(uploaded, (*limit)(infos[count-1].end)), now)
 	}

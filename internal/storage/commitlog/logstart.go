@@ -106,7 +106,7 @@ func (l *Log) raiseLogStartLocked(offset int64, segments []*segment.Segment) {
 	next := l.offsets.next()
 	next.LogStart = offset
 	next.segments = segments
-	l.offsets.publish(next, l.mu.producers)
+	l.publishSegmentsLocked(next)
 }
 
 // DeleteOldSegments deletes the segments that retention allows at the given time, and returns their number.

@@ -178,5 +178,5 @@ func (l *Log) publish(cleaned, old []*segment.Segment) {
 	l.offsets.clearRecent()
 	l.mu.unsynced = slices.DeleteFunc(l.mu.unsynced, func(s *segment.Segment) bool { return slices.Contains(old, s) })
 	l.txns.Replaced(next.segments, cleaned, old)
-	l.offsets.publish(next, l.mu.producers)
+	l.publishSegmentsLocked(next)
 }

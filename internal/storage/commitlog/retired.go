@@ -23,6 +23,11 @@ func (r *retiredSegments) add(segments []*segment.Segment) {
 func (r *retiredSegments) forget(s *segment.Segment) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if len(r.segments) > 1 && r.segments[0] == s { // the usual order, which needs no search among thousands
+		r.segments[0] = nil
+		r.segments = r.segments[1:]
+		return
+	}
 	r.segments = slices.DeleteFunc(r.segments, func(other *segment.Segment) bool { return other == s })
 }
 

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
@@ -24,6 +23,13 @@ type rollInput struct {
 	maxSegmentSize int64
 }
 
+// The reasons for a roll that come from the topic's config. Such a roll can be postponed; see segmentmemory.go.
+const (
+	rollForSize  = "segment.bytes"
+	rollForTime  = "segment.ms"
+	rollForIndex = "index full"
+)
+
 // mustRoll returns the reason for a roll, or "" if there is none. An empty segment is rolled only if the offsets do not
 // fit, because a new one would be no better otherwise.
 func (q rollInput) mustRoll() string {
@@ -35,11 +41,11 @@ func (q rollInput) mustRoll() string {
 	case q.margin:
 		return "reserved offsets"
 	case q.size > q.maxSegmentSize-q.setSize:
-		return "segment.bytes"
+		return rollForSize
 	case q.waitedMs() > q.maxSegmentMs:
-		return "segment.ms"
+		return rollForTime
 	case q.indexFull:
-		return "index full"
+		return rollForIndex
 	}
 	return ""
 }
@@ -89,7 +95,8 @@ func (l *Log) maybeRollLocked(s *stampedSet, c *Config) error {
 		q.now = l.now()
 	}
 	reason := q.mustRoll()
-	if reason == "" {
+	isByConfig := reason == rollForSize || reason == rollForTime || reason == rollForIndex
+	if reason == "" || isByConfig && l.postponesRollLocked(c) {
 		return nil
 	}
 	return l.rollLocked(l.rollBaseLocked(s), reason, c)
@@ -166,10 +173,11 @@ func (l *Log) rollLocked(base int64, reason string, c *Config) error {
 	l.mu.unsynced = append(l.mu.unsynced, old.active())
 	old.active().EnableQuarantine(base)
 	next := l.offsets.next()
-	next.segments = append(slices.Clip(old.segments), s)
+	// Readers of the old list do not see the new element, and whatever shortens the list at its end copies it.
+	next.segments = append(old.segments, s)
 	next.end = segment.Place{Offset: old.End, Segment: s, Position: 0}
 	l.txns.Sealed(next.segments, old.active(), l.mu.producers.OpenTxns())
-	l.offsets.publish(next, l.mu.producers)
+	l.publishSegmentsLocked(next)
 	l.commits().forget()
 	l.logger.Debug("log rolled", "partition", l.partition, "base", base, "reason", reason)
 	l.mu.needsIndexFiles = true

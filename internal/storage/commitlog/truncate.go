@@ -150,7 +150,7 @@ func (l *Log) shrinkLocked(kept []*segment.Segment, end segment.Place) *Offsets 
 	next.segments = slices.Clone(kept)
 	next.end = end
 	next.LogStart = min(next.LogStart, end.Offset)
-	l.offsets.publish(next, l.mu.producers)
+	l.publishSegmentsLocked(next)
 	return next
 }
 
@@ -326,7 +326,7 @@ func (l *Log) restartLocked(base, logStart int64, dispose disposal) error {
 	next.end = segment.Place{Offset: base, Segment: s, Position: 0}
 	next.LogStart = logStart
 	next.highWatermark = next.end
-	l.offsets.publish(next, l.mu.producers)
+	l.publishSegmentsLocked(next)
 	l.mu.recreated = false
 	return nil
 }
@@ -391,7 +391,9 @@ func (l *Log) releaseLater(segments []*segment.Segment, release func(*segment.Se
 		return
 	}
 	delay := time.Duration(l.config.Load().FileDeleteDelayMs) * time.Millisecond
+	l.countSegments(len(segments))
 	remove := func() {
+		defer l.countSegments(-len(segments))
 		l.flush.await() // a running sync may still use the segments
 		for _, s := range segments {
 			if err := release(s); err != nil {

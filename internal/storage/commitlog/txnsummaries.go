@@ -86,6 +86,22 @@ func (l *Log) listSealed() {
 	}
 }
 
+// listingCanWait reports whether a roll leaves the listing to a later roll or to StoreTxnSummaries. A listing reads the
+// time of every segment, so a long log that rolls several times a second lists them only when it has grown by a part.
+func (l *Log) listingCanWait() bool {
+	const growthDivisor = 32
+	o := l.offsets.Load()
+	count := len(o.segments)
+	if count <= growthDivisor {
+		return false
+	}
+	l.summaries.Lock()
+	unlisted := count - 1 - o.floor(l.summaries.stored.end)
+	l.summaries.Unlock()
+	rollsRapidly := o.active().Created().Sub(o.segments[count-2].Created()) < time.Second
+	return rollsRapidly && unlisted < count/growthDivisor
+}
+
 // listSealedOnce returns no error, because StoreTxnSummaries repeats and reports a failed write, and a failed sync
 // fails the log.
 func (l *Log) listSealedOnce() {

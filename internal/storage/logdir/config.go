@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/diskspace"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/support/random"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -88,6 +89,9 @@ type Config struct {
 	ReplaceLog func(p topic.Partition, open func() (*commitlog.Log, error)) error
 	// Cleaner compacts the logs. If it is nil, compacted logs are neither compacted nor subject to retention.
 	Cleaner Cleaner
+
+	// State counts and limits the memory of the logs. It may be nil.
+	State *statebudget.Ledger
 
 	// Holds decides whether retention may delete segments. It may be nil.
 	Holds hold.Gate
