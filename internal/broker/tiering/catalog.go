@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
@@ -38,6 +39,7 @@ func (ts *Tier) makeCatalog(c *config.Broker) {
 	ts.catalog = catalog.New(catalog.Options{
 		Log: ts.catalogLog, Partitions: c.Tier().Metadata.Partitions, NodeID: ts.opts.Logs.NodeID(), Now: ts.opts.Env.Now, Logger: ts.opts.Logger,
 		FS: ts.opts.FS, Snapshot: filepath.Join(c.MetadataLogDir(), catalog.SnapshotFile),
+		Memory: ts.opts.Pools.State.Account(statebudget.RemoteSegments),
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -38,6 +39,8 @@ type Options struct {
 
 	FS       vfs.FS
 	Snapshot string // the path of the snapshot, or "" for none
+
+	Memory *statebudget.Account // counts the segments; may be nil
 }
 
 // A Catalog is the remote log metadata of a cluster. Its methods may be called concurrently.

@@ -99,6 +99,8 @@ func (c *Catalog) want() {
 // follow replays t until it is deleted or ctx is done.
 func (c *Catalog) follow(ctx context.Context, t Topic) {
 	r := c.load(t)
+	r.countIn(c.o.Memory)
+	defer r.countIn(nil)
 	c.setReplay(r)
 	var saving sync.WaitGroup
 	saving.Go(func() { c.saveOften(r) })

@@ -158,8 +158,7 @@ func TestSnapshotIsSavedWithoutShutdown(t *testing.T) {
 		must(t, c.AddFinished(t.Context(), manySegments(orders(0), saveRecords/2)...))
 		time.Sleep(2 * saveDelay)
 		r := newReplay(c.replay.Load().topicID, 1, 1)
-		data, err := vfs.ReadFile(mem, "/"+SnapshotFile, 1<<20)
-		must(t, errors.Join(err, r.decode(data)))
+		must(t, r.decodeFile(mem, "/"+SnapshotFile))
 		if v, _ := r.shards[0].view(orders(0)); v.Len() != saveRecords/2 {
 			t.Errorf("the snapshot has %d segments", v.Len())
 		}

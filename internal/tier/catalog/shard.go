@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
@@ -24,6 +25,10 @@ type partition struct {
 	View
 	byID    map[uuid.UUID]*entry
 	changed bool // it is in shard.changed
+
+	byIDPeak  int   // the most entries that byID has had
+	rareBytes int64 // the sum of the entries in byID
+	counted   int64 // its part of shard.counted
 }
 
 // A position says how far a partition of __remote_log_metadata has been replayed.
@@ -64,6 +69,8 @@ type shard struct {
 	changed    []*partition
 	at         position
 	decoded    change
+	memory     *statebudget.Account
+	counted    int64 // the memory of the published partitions
 
 	// mu guards the published state. It is not held while records are applied or other locks are taken.
 	//
@@ -110,6 +117,7 @@ func (s *shard) apply(c *change) error {
 			return nil
 		}
 		p.segments, p.highest, p.byID = nil, nil, nil
+		p.byIDPeak, p.rareBytes = 0, 0
 	default:
 		e := p.byID[c.ID]
 		missedStart := c.State == remote.DeleteFinished && s.at.missedBefore > 0
@@ -138,7 +146,9 @@ func (p *partition) put(e *entry) {
 	if p.byID == nil {
 		p.byID = map[uuid.UUID]*entry{}
 	}
+	p.rareBytes += e.rareBytes() - p.byID[e.id].rareBytes()
 	p.byID[e.id], p.segments = e, p.segments.put(e)
+	p.byIDPeak = max(p.byIDPeak, len(p.byID))
 }
 
 func (p *partition) update(e *entry, to *remote.Segment) {
@@ -147,9 +157,9 @@ func (p *partition) update(e *entry, to *remote.Segment) {
 	}
 	if to.State == remote.DeleteFinished {
 		delete(p.byID, e.id)
-		if p.segments = p.segments.remove(e); p.segments == nil {
-			p.byID = nil // a map does not shrink
-		}
+		p.segments = p.segments.remove(e)
+		p.rareBytes -= e.rareBytes()
+		p.shrink()
 		return
 	}
 	p.put(e.updated(to))
@@ -181,6 +191,9 @@ func (s *shard) publish() []*View {
 	views := make([]*View, len(s.changed))
 	for i, p := range s.changed {
 		views[i], p.changed = &View{p.partition, p.segments.seal(), p.highest.seal(), p.deleted}, false
+		bytes := p.bytes()
+		s.count(bytes - p.counted)
+		p.counted = bytes
 	}
 	s.changed = s.changed[:0]
 	s.mu.Lock()
@@ -195,6 +208,7 @@ func (s *shard) publish() []*View {
 // reset discards all records, and reports whether the shard was ready.
 func (s *shard) reset(at position) (wasReady bool) {
 	s.partitions, s.changed, s.at = map[partitionKey]*partition{}, nil, at
+	s.count(-s.counted)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	wasReady = s.mu.ready

@@ -2,11 +2,11 @@ package catalog
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"io"
 	"io/fs"
-	"math"
 	"os"
 	"path/filepath"
 	"time"
@@ -14,7 +14,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/crc32c"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
-	"github.com/gregor-kafka/gregor/internal/support/bytereader"
 	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -194,10 +193,7 @@ func (c *Catalog) load(t Topic) *replay {
 	if c.o.Snapshot == "" {
 		return r
 	}
-	data, err := vfs.ReadFile(c.o.FS, c.o.Snapshot, math.MaxInt)
-	if err == nil {
-		err = r.decode(data)
-	}
+	err := r.decodeFile(c.o.FS, c.o.Snapshot)
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		return r
 	}
@@ -207,34 +203,50 @@ func (c *Catalog) load(t Topic) *replay {
 	return r
 }
 
-func (r *replay) decode(data []byte) error {
-	end := len(data) - 4
-	if end < 0 || crc32c.Checksum(data[:end]) != binary.BigEndian.Uint32(data[end:]) {
-		return errors.New("the checksum is wrong")
+func (r *replay) decodeFile(fsys vfs.FS, path string) error {
+	f, err := fsys.OpenFile(path, os.O_RDONLY, 0)
+	if err != nil {
+		return err
 	}
-	in, header := &reader{bytereader.New(data[:end])}, r.snapshotHeader()
-	if string(in.Take(uint64(len(header)))) != string(header) {
-		return errors.New("it has another format version, topic ID or partition count")
+	defer f.Close()
+	size, err := f.Size()
+	if err != nil {
+		return err
+	}
+	in, err := newSnapshotReader(f, size)
+	if err != nil {
+		return err
+	}
+	return r.decode(in)
+}
+
+func (r *replay) decode(in *snapshotReader) error {
+	header := r.snapshotHeader()
+	if string(in.fill().Take(uint64(len(header)))) != string(header) {
+		return cmp.Or(in.readErr, errors.New("it has another format version, topic ID or partition count"))
 	}
 	for _, s := range r.shards {
+		in.fill()
 		s.at = position{next: in.Int64(), base: in.Int64(), epoch: in.Int32(), crc: uint32(in.Int32()), skipped: in.Int64()}
 		s.at.checkpoint, s.at.missedBefore = in.Int64(), in.Int64()
 		for n := in.Uvarint(); n > 0 && !in.Failed(); n-- {
+			in.fill()
 			name := remote.Partition{Topic: string(in.bytes()), TopicID: in.UUID(), Index: in.Int32()}
 			segments, epochs := in.Uvarint(), in.Uvarint()
-			p := s.newPartition(name, int(min(segments, uint64(len(in.Rest())/entryBytesMin))))
+			p := s.newPartition(name, int(min(segments, uint64(in.unread()/entryBytesMin))))
 			for ; segments > 0 && !in.Failed(); segments-- {
-				p.put(in.entry())
+				p.put(in.fill().entry())
 			}
 			for ; epochs > 0 && !in.Failed(); epochs-- {
+				in.fill()
 				p.raise(in.Int32(), in.Int64())
 			}
-			if in.Uvarint() == 1 {
+			if in.fill().Uvarint() == 1 {
 				p.deleted = in.entry()
 			}
 			s.touch(p)
 		}
 		s.publish()
 	}
-	return in.err()
+	return cmp.Or(in.readErr, in.err())
 }
