@@ -61,7 +61,7 @@ func (c *listingCache) current(m *metadataBuilder) *topicListing {
 	l := c.listings[key]
 	if l == nil || l.img != m.img {
 		l = m.listTopics(l)
-		c.storeLocked(key, l, m.server.RequestMemoryMax/listingsShare)
+		c.storeLocked(key, l, m.server.requestMemoryMax.Load()/listingsShare)
 	}
 	return l
 }

@@ -118,7 +118,7 @@ func TestListingEncodesOnlyChanges(t *testing.T) {
 func TestListingsStayWithinLimit(t *testing.T) {
 	s := imageServer(t, "", append(threeBrokers(), manyTopics(100)...)...)
 	const limit = 30_000
-	s.RequestMemoryMax = limit * listingsShare
+	s.requestMemoryMax.Store(limit * listingsShare)
 	for version := range int16(14) {
 		requestMetadata(t, s, version)
 		var used int64

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"encoding/binary"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -56,6 +57,10 @@ func heartbeatOf(req *kmsg.BrokerHeartbeatRequest) controller.Heartbeat {
 			h.Rollback = suspension.NewReport(string(value))
 		case extension.SuspectsTag:
 			h.Unreached = liveness.DecodeContacts(value)
+		case extension.HeapLimitTag:
+			if len(value) == 8 {
+				h.HeapLimit = new(int64(binary.BigEndian.Uint64(value)))
+			}
 		case extension.ClocksTag:
 			h.Clock = clocks.Decode(value)
 		case extension.ContactsTag:

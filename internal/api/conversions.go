@@ -24,16 +24,20 @@ type conversions struct {
 	sending *memlimit.Budget // the buffers of responses that are converted while they are sent
 }
 
-// DefaultConversionMemory is the default of Deps.ConversionMemory.
+// DefaultConversionMemory is the default for Server.SetMemory.
 const DefaultConversionMemory = 64 << 20
 
-func newConversions(memory int64) *conversions {
-	memory = cmp.Or(memory, DefaultConversionMemory)
+func newConversions() *conversions {
 	return &conversions{
 		turns:   make(chan struct{}, max(2, runtime.GOMAXPROCS(0))),
-		ready:   memlimit.NewBudget(memory / 4),
-		sending: memlimit.NewBudget(memory - memory/4),
+		ready:   new(memlimit.Budget),
+		sending: new(memlimit.Budget),
 	}
+}
+
+func (c *conversions) setMemory(memory int64) {
+	c.ready.SetSize(memory / 4)
+	c.sending.SetSize(memory - memory/4)
 }
 
 // inTurn waits for a free conversion slot, in order of arrival, and runs convert.

@@ -164,7 +164,8 @@ func TestTooLong(t *testing.T) {
 
 // A request that waits for a conversion slot or for memory returns when its connection is closed.
 func TestConversionsEndWithTheirConnection(t *testing.T) {
-	c := newConversions(0)
+	c := newConversions()
+	c.setMemory(DefaultConversionMemory)
 	for range cap(c.turns) {
 		c.turns <- struct{}{}
 	}

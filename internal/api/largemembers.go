@@ -36,7 +36,7 @@ func (s *Server) serveGroupMember(ctx context.Context, a *api, r *Request, w *wi
 }
 
 func (s *Server) admitLargeMember(ctx context.Context, size int64) error {
-	m, most := &s.largeMembers, s.RequestMemoryMax/2
+	m, most := &s.largeMembers, s.requestMemoryMax.Load()/2
 	if err := m.turn.Acquire(ctx, 1); err != nil {
 		return err
 	}

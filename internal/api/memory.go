@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -60,9 +61,9 @@ func (s *Server) reserveOwn(r *Request, n int64) error {
 
 func (s *Server) addOwnCost(r *Request, n int64) error {
 	r.Cost += n
-	most := min(s.RequestMemoryMax, proportionBase+proportionFactor*int64(max(len(r.Body), r.Size)))
+	most := min(s.requestMemoryMax.Load(), proportionBase+proportionFactor*int64(max(len(r.Body), r.Size)))
 	if r.Cost > most && s.Config().Long("gregor.request.max.memory.bytes") > 0 {
-		most = s.RequestMemoryMax
+		most = s.requestMemoryMax.Load()
 	}
 	if r.Cost > most {
 		return &wire.LimitError{Limit: wire.LimitRequestMemory, Detail: fmt.Sprintf(
@@ -209,7 +210,7 @@ func gatherAll[T any](ctx context.Context, r *Request, turns *memlimit.Budget, r
 // reserveEncoded reserves memory and buffer space for an encoded response of at most size bytes. Half of the memory
 // that is already reserved counts toward that.
 func (s *Server) reserveEncoded(r *Request, w *wire.Response, size int) error {
-	if most := min(s.RequestMemoryMax, responseSizeMax); int64(size) > most {
+	if most := min(s.requestMemoryMax.Load(), responseSizeMax); int64(size) > most {
 		return &wire.LimitError{Limit: wire.LimitRequestMemory, Detail: fmt.Sprintf(
 			"the response would have about %d bytes, but only %d are allowed; request less at a time, or raise the limit", size, most)}
 	}
@@ -218,4 +219,11 @@ func (s *Server) reserveEncoded(r *Request, w *wire.Response, size int) error {
 	}
 	w.Grow(size)
 	return nil
+}
+
+// SetMemory changes gregor.request.max.memory.bytes, and the memory for records that are converted for old clients. 0 selects
+// DefaultRequestMemoryMax or DefaultConversionMemory.
+func (s *Server) SetMemory(oneRequest, conversion int64) {
+	s.requestMemoryMax.Store(cmp.Or(oneRequest, DefaultRequestMemoryMax))
+	s.conversions.setMemory(cmp.Or(conversion, DefaultConversionMemory))
 }

@@ -2,7 +2,6 @@ package api
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -99,9 +98,6 @@ type Deps struct {
 
 	Inspector *inspect.Inspector // describes partitions for the console and gregor explain; may be nil
 
-	RequestMemoryMax int64 // gregor.request.max.memory.bytes; 0 means DefaultRequestMemoryMax
-	ConversionMemory int64 // for records that are converted for old clients; 0 means DefaultConversionMemory
-
 	// TelemetryMemory limits the series that clients push; 0 means no limit.
 	TelemetryMemory int64
 
@@ -197,6 +193,8 @@ type Server struct {
 
 	verificationSetting atomic.Pointer[verificationSetting] // see verificationEnabled
 
+	requestMemoryMax atomic.Int64 // see SetMemory
+
 	firstBatches dueFirstBatches
 	oldClients   oldClients
 	conversions  *conversions
@@ -240,10 +238,10 @@ func newServer(d Deps, forControllers bool) *Server {
 	if d.Telemetry == nil {
 		d.Telemetry = telemetry.NewReceiver(telemetry.LimitsOf(d.Config(), d.TelemetryMemory), d.Metadata, d.Now, d.Logger)
 	}
-	s := &Server{Deps: d, forControllers: forControllers, fetchMaxBytes: d.Config().Int("fetch.max.bytes"), conversions: newConversions(d.ConversionMemory)}
+	s := &Server{Deps: d, forControllers: forControllers, fetchMaxBytes: d.Config().Int("fetch.max.bytes"), conversions: newConversions()}
 	s.listings = &listingCache{}
 	s.pool, s.widePool = parallel.NewPool(), parallel.NewWidePool()
-	s.RequestMemoryMax = cmp.Or(d.RequestMemoryMax, DefaultRequestMemoryMax)
+	s.SetMemory(0, 0)
 	s.largeMembers.turn = memlimit.NewBudget(1)
 	s.groupListers, s.transactionListers = memlimit.NewBudget(listersMax), memlimit.NewBudget(listersMax)
 	s.consumerProtocol = slices.Contains(d.Config().List("group.coordinator.rebalance.protocols"), "consumer")

@@ -111,6 +111,7 @@ type Broker struct {
 	admitting    atomic.Pointer[quorum.Quorum] // Invariant: nil before admit, and equal to quorum afterwards
 	frozen       atomic.Pointer[error]         // why metadata changes can no longer be applied; never reset
 	applier      applier.Applier
+	configuring  sync.Mutex                     // held while the dynamic configs and the heap limit are read and applied to the cleaner and the tier
 	skipped      atomic.Pointer[metadata.Image] // the newest image while applyUnlessReplaced skips changes, otherwise nil
 	rollback     rollback.Tracker
 	stored       problems.StoredState
@@ -196,11 +197,11 @@ func startOnce(ctx context.Context, o Options) (*Broker, error) {
 	}
 	if o.Config.IsBroker() {
 		steps = append(steps,
-			b.makeLinks, b.makeTier, b.makeKeeper, b.makeReplicas, b.makeRegistry, b.makeMirrors, b.register, b.endEarlyAccess, b.loadLogs, b.checkRollback, b.watchSetAside, b.followMetadata,
+			b.makeLinks, b.makeTier, b.makeKeeper, b.makeReplicas, b.makeRegistry, b.makeMirrors, b.register, b.endEarlyAccess, b.loadLogs, b.checkRollback, b.watchHost, b.followMetadata,
 			b.tier.RunCatalog, b.awaitUnfenced, b.tier.RunGate, b.tier.StartManager, b.watchThrottles, b.serve, b.serveRegistry, b.tier.StartBackup,
 		)
 	} else {
-		steps = append(steps, b.watchSetAside, b.watchThrottles, b.runAsController)
+		steps = append(steps, b.watchHost, b.watchThrottles, b.runAsController)
 	}
 	for _, step := range steps {
 		if err := step(ctx, o.Config); err != nil {

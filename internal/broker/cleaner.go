@@ -28,7 +28,7 @@ func (b *Broker) outOfSync(p topic.Partition) []int32 {
 }
 
 func (b *Broker) startCleaner() {
-	b.cleaner.Reconfigure(b.pools.CleanerConfig(b.settings.Now()))
+	b.configureReadsAndCleaner()
 	b.cleaner.Start(b.logs)
 	b.started.OnStop("cleaner", func(context.Context) error {
 		b.cleaner.Close()

@@ -27,8 +27,8 @@ func (b *Broker) makeClientGate(_ context.Context, c *config.Broker) error {
 	if !c.IsBroker() {
 		return nil
 	}
-	largeRequests := &spool.Spool{FS: b.fs, Dirs: b.spoolDirs, SetMax: b.pools.RecordSetMax(c)}
-	server := wire.NewServer(b.pools.WithLimits(c, wire.Config{
+	largeRequests := &spool.Spool{FS: b.fs, Dirs: b.spoolDirs, SetMax: b.pools.RecordSetMax}
+	server := b.pools.NewServer(c, wire.Config{
 		Handler:            b.recovery.Handler(&b.gate),
 		Security:           b.channels.ListenerSecurity(b.listeners, &b.gate),
 		MaxRequestSize:     c.Int("socket.request.max.bytes"),
@@ -38,7 +38,7 @@ func (b *Broker) makeClientGate(_ context.Context, c *config.Broker) error {
 		ReceiveBufferBytes: socketBuffer(c, "socket.receive.buffer.bytes"),
 		Logger:             b.logger,
 		Disk:               b.disks.Queue,
-	}))
+	})
 	var beforeEarly func()
 	if b.mode.Clustered() {
 		beforeEarly = b.recovery.UseLocalUsers
@@ -74,14 +74,13 @@ func (b *Broker) newAPI() *api.Server {
 		Controller: b.controller, Quorum: b.quorum, Logs: b.logs, Replicas: b.replicas, Groups: b.coordinators.Groups, Transactions: b.coordinators.Transactions,
 		Peers: b.peers, Markers: b.coordinators.Markers, ProducerIDs: b.coordinators.ProducerIDs, Repair: b.repairer, Contacts: &b.contacts,
 		ShareCoordinator: b.coordinators.ShareCoordinator, Shares: b.coordinators.Shares, Inspector: b.newInspector(), Explainer: b.newExplainer(), RebuildTier: b.tier.Rebuild,
-		Quotas: b.quotas, LookupNetIP: b.env.Network.LookupNetIP, RequestMemoryMax: b.pools.Limits(b.settings.Now()).OneRequest,
+		Quotas: b.quotas, LookupNetIP: b.env.Network.LookupNetIP,
 		EndOffsets:   b.links.NewEndOffsets("share"),
 		SilentNodes:  b.silentNodes,
 		Registry:     b.registry.Registry(),
 		NodeProblems: b.recovery.Agent.NodeProblems,
 		Problems:     func() []problem.Problem { return b.health().Problems }, Service: b.service,
-		ConversionMemory: budget.ConversionShare.Of(b.env.Memory()),
-		TelemetryMemory:  budget.TelemetryShare.Of(b.env.Memory()),
+		TelemetryMemory: budget.TelemetryShare.Of(b.pools.Heap()),
 
 		NodePassword: b.channels.NodePassword,
 
@@ -94,7 +93,6 @@ func (b *Broker) newAPI() *api.Server {
 		Stalled:    b.disks.Stalled,
 		Sessions: replica.NewSessions(replica.SessionOptions{
 			Slots: b.settings.Now().Int("max.incremental.fetch.session.cache.slots"), Random: b.env.Random("fetch sessions"),
-			BytesMax: b.pools.Limits(b.settings.Now()).Sessions,
 		}),
 	}
 	if b.deleted != nil {
@@ -110,7 +108,8 @@ func (b *Broker) newAPI() *api.Server {
 		d.Mode, d.Active, d.Rules = b.mode, rpc.Forwarder{ActiveController: b.member.Active}, b.settings.Rules()
 		d.CatchUp = b.member.CatchUp
 	}
-	return api.New(d)
+	b.pools.Follow(func() { d.Sessions.SetBytesMax(b.pools.Limits(b.settings.Now()).Sessions) })
+	return b.withMemory(api.New(d))
 }
 
 // makeQuotas creates the quota manager, which the broker and the controller of this node share.
@@ -118,7 +117,7 @@ func (b *Broker) makeQuotas(c *config.Broker) {
 	b.quotas = quota.NewManager(settings.QuotaWindows(c), quota.Windows{
 		Count: c.Int("controller.quota.window.num"), Size: time.Duration(c.Int("controller.quota.window.size.seconds")) * time.Second,
 	})
-	b.quotas.SetSensorMemory(int(budget.QuotaSensorsShare.Of(b.env.Memory())))
+	b.pools.Follow(func() { b.quotas.SetSensorMemory(int(budget.QuotaSensorsShare.Of(b.pools.Heap()))) })
 	b.web.Collect(web.Quotas(b.quotas))
 }
 

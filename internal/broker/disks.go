@@ -12,13 +12,12 @@ import (
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/storage/diskspace"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
-	"github.com/gregor-kafka/gregor/internal/support/periodic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // observeDisks routes all file operations through the disk monitor and the queue.
 func (b *Broker) observeDisks(_ context.Context, c *config.Broker) error {
-	b.disks = disks.NewWatch(b.fs, c, b.env, b.logger, &b.started)
+	b.disks = disks.NewWatch(b.fs, c, b.env, b.pools.Heap(), b.logger, &b.started)
 	b.fs = b.disks.Queue.FS()
 	return nil
 }
@@ -85,19 +84,4 @@ func (b *Broker) dirFailed(path string, id uuid.UUID, err error) {
 		}
 	}
 	b.fail(fmt.Errorf("all log directories are offline; the last to fail was %s: %w", path, err))
-}
-
-// setAsideInterval is how often the node checks whether an operator has taken away directories that were set aside.
-const setAsideInterval = 10 * time.Second
-
-// watchSetAside lists what the metadata log has set aside during startup, and then keeps the list up to date.
-func (b *Broker) watchSetAside(context.Context, *config.Broker) error {
-	b.logs.ScanSetAside()
-	b.started.Background("set-aside watch", func(ctx context.Context) {
-		for ctx.Err() == nil {
-			b.logs.ForgetMissingSetAside()
-			periodic.Wait(ctx, setAsideInterval)
-		}
-	})
-	return nil
 }

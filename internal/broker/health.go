@@ -81,7 +81,7 @@ func (b *Broker) addRunningProblems(h *web.Health) {
 			lifecycle.QuorumRemedy))
 	}
 	if b.replicas != nil {
-		h.Add(problems.Memory(b.image(), b.NodeID(), b.descriptorUse().ConnectionsUsed, b.env.Memory())...)
+		h.Add(problems.Memory(b.image(), b.NodeID(), b.descriptorUse().ConnectionsUsed, b.pools.Heap())...)
 		h.Add(problems.State(b.pools.State)...)
 		h.Add(b.mirrors.Problems()...)
 		h.Add(b.coordinators.DeadLetters.Problems()...)
@@ -103,7 +103,7 @@ func (b *Broker) countPartitions() func(*metadata.Image, *metadata.Delta) {
 	wasShort := false
 	return func(img *metadata.Image, _ *metadata.Delta) {
 		b.pools.State.Account(statebudget.Partitions).Set(controller.StateBytes(img, b.logs.NodeID()))
-		list := problems.Memory(img, b.logs.NodeID(), 0, b.env.Memory())
+		list := problems.Memory(img, b.logs.NodeID(), 0, b.pools.Heap())
 		if len(list) > 0 && !wasShort {
 			b.logger.Warn("memory is short", "cause", list[0].Cause, "remedy", list[0].Remedy)
 		}

@@ -22,7 +22,7 @@ func (b *Broker) becomeMember(ctx context.Context, c *config.Broker) (err error)
 	}
 	recovered := b.recovery.Order() != nil
 	b.member, err = member.New(c, member.Options{
-		Env: b.env, Channels: b.channels, Timings: b.timings, Read: b.admitting.Load, Verify: b.verifyPeer,
+		Env: b.env, Heap: b.pools.Heap, Channels: b.channels, Timings: b.timings, Read: b.admitting.Load, Verify: b.verifyPeer,
 		HasMetadata:  func() bool { return recovered || metalog.HasMetadata(b.fs, c.MetadataLogDir()) },
 		NewClusterID: b.newClusterID, PresetID: b.presetID.RequiredBy != "", Fail: b.fail, Logger: b.logger, Started: &b.started,
 	})
@@ -53,12 +53,12 @@ func (b *Broker) joinQuorum(c *config.Broker, own *controller.Controller) metada
 	clusterID := b.logs.ClusterID()
 	m.Join(b.quorum, clusterID)
 	if b.mode.Controller() {
-		m.ServeAPI(c, api.NewForControllers(api.Deps{
+		m.ServeAPI(c, b.withMemory(api.NewForControllers(api.Deps{
 			NodeID: b.NodeID(), ClusterID: clusterID, Mode: b.mode, Config: b.settings.Now, Metadata: b.quorum.Image, Logger: b.logger,
 			Controller: own, Active: rpc.Forwarder{ActiveController: m.Active}, Brokers: own, Partitions: own, Repair: b.repairer, Quorum: b.quorum, Authorizer: b.channels.Authorizer,
-			Quotas: b.quotas, LookupNetIP: b.env.Network.LookupNetIP, RequestMemoryMax: b.pools.Limits(b.settings.Now()).OneRequest, Health: b.describeHealth,
+			Quotas: b.quotas, LookupNetIP: b.env.Network.LookupNetIP, Health: b.describeHealth,
 			NodeProblems: b.recovery.Agent.NodeProblems, Diagnose: b.diagnostics.Get,
-		}))
+		})))
 	}
 	b.started.OnStop("connection to the controller", m.Active.Channel.Close)
 	return &clusterNode{b, &rpc.ClusterController{Controller: own, Active: m.Active, ClusterID: clusterID, NodeID: b.NodeID(), BrokerEpoch: func() int64 { return b.lifecycle.Epoch() }}}

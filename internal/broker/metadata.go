@@ -22,7 +22,7 @@ func (b *Broker) followMetadata(_ context.Context, c *config.Broker) error {
 		b.silentNodes = silentnode.NewWatch(silentnode.Options{Image: b.image, IsSilent: b.contacts.IsSilent, Logger: b.logger})
 	}
 	b.configureReplication()
-	b.tier.ConfigureReads()
+	b.pools.Follow(b.configureReadsAndCleaner)
 	b.applier.Follow(b.quorum, b.applyUnlessReplaced, b.onStall)
 	b.replicas.Start()
 	b.started.OnStop("replica fetchers", func(context.Context) error {
@@ -100,8 +100,7 @@ func (b *Broker) reconfigure(img *metadata.Image, before *config.Broker) {
 		b.settings.ConfigureTopic(img, img.Topic(topic.Schemas))
 	}
 	b.configureReplication()
-	b.tier.ConfigureReads()
-	b.cleaner.Reconfigure(b.pools.CleanerConfig(now))
+	b.configureReadsAndCleaner()
 	b.reconfigureLogs()
 	if l := b.limiter.Load(); l != nil && connlimit.Differ(before, now) {
 		l.Set(now)

@@ -28,7 +28,7 @@ func (b *Broker) collectClusterView() {
 
 // collectMemory adds the metrics of the memory budget.
 func (b *Broker) collectMemory() {
-	b.web.Collect(web.Memory(b.pools.State, b.memoryUse, b.unpooledMemory))
+	b.web.Collect(web.Memory(b.pools.Heap, b.pools.State, b.memoryUse, b.unpooledMemory))
 }
 
 // processMetrics collects the metrics that Linux keeps for the whole process.
@@ -67,7 +67,7 @@ func (b *Broker) memoryUse() (pools []web.MemoryPool) {
 	add := func(name string, used, limit int64) {
 		pools = append(pools, web.MemoryPool{Name: name, Used: used, Limit: limit})
 	}
-	heap, server := b.env.Memory(), b.server.Load().Stats()
+	heap, server := b.pools.Heap(), b.server.Load().Stats()
 	add("requests", server.Requests.Bytes, server.Requests.BytesMax)
 	add("responses", server.Responses.Bytes, server.Responses.BytesMax)
 	consumers, followers := b.api.Sessions.Memory()

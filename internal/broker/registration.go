@@ -38,7 +38,7 @@ func (b *Broker) register(ctx context.Context, c *config.Broker) error {
 		r.Features = append(r.Features, controller.AnnouncedTierSettings(t.Metadata.ReplicationFactor(math.MaxInt), t.Metadata.MinISR(math.MaxInt))...)
 	}
 	r.Features = append(r.Features, b.registry.Features()...)
-	r.Features = append(r.Features, controller.AnnounceHeapLimit(b.env.Memory())...)
+	r.Features = append(r.Features, controller.AnnounceHeapLimit(b.pools.Heap())...)
 	r.Features = append(r.Features, mirrorstate.Announce())
 	r.Features = append(r.Features, channels.Announcements(c)...)
 	r.Features = append(r.Features, undeletestate.Announce(b.gracePeriod(c))...)
@@ -147,9 +147,10 @@ func (b *Broker) startHeartbeats(r controller.Registration, epoch int64) {
 	b.started.OnStop("heartbeats", b.lifecycle.Close)
 }
 
-// heartbeat sends a heartbeat, and compares clocks with it.
+// heartbeat sends a heartbeat. With it, the broker compares clocks and announces a new heap limit.
 func (b *Broker) heartbeat(ctx context.Context, h controller.Heartbeat) (controller.HeartbeatResponse, error) {
 	h.Clock = b.clocks.Own()
+	h.HeapLimit = controller.UnannouncedHeap(b.quorum.Image().Broker(h.Broker), b.pools.Heap())
 	a, err := b.controller.Heartbeat(ctx, h)
 	if err == nil {
 		b.clocks.Learn(a.Clocks)

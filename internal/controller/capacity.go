@@ -35,10 +35,51 @@ func StateBytes(img *metadata.Image, broker int32) int64 {
 func AnnounceHeapLimit(heap int64) []metadata.BrokerFeature {
 	mebibytes := heap >> 20
 	// A feature level has 16 bits, so a larger heap is announced as no limit.
-	if mebibytes == 0 || mebibytes > math.MaxInt16 {
+	if mebibytes <= 0 || mebibytes > math.MaxInt16 {
 		return nil
 	}
 	return []metadata.BrokerFeature{{Name: extension.HeapLimitFeature, MaxSupportedVersion: int16(mebibytes)}}
+}
+
+// UnannouncedHeap returns the value of Heartbeat.HeapLimit for a broker with a heap limit. b may be nil.
+func UnannouncedHeap(b *metadata.Broker, heap int64) *int64 {
+	now := metadata.Broker{Features: AnnounceHeapLimit(heap)}
+	if b == nil || announcedHeap(b) == announcedHeap(&now) {
+		return nil
+	}
+	return &heap
+}
+
+// announcedHeap returns the heap limit in a registration, or 0 if it has none or b is nil.
+func announcedHeap(b *metadata.Broker) int64 {
+	return int64(b.FeatureLevel(extension.HeapLimitFeature)) << 20
+}
+
+// HasOtherHeap reports whether a controller's registration, which may be nil, has another heap limit.
+func HasOtherHeap(r *metadata.RegisterControllerRecord, heap int64) bool {
+	return r != nil && controllerHeap(r) != announcedHeap(&metadata.Broker{Features: AnnounceHeapLimit(heap)})
+}
+
+// controllerHeap is announcedHeap for a controller.
+func controllerHeap(r *metadata.RegisterControllerRecord) int64 {
+	for _, f := range r.Features {
+		if f.Name == extension.HeapLimitFeature {
+			return int64(f.MaxSupportedVersion) << 20
+		}
+	}
+	return 0
+}
+
+// changeHeapLimit returns the record that amends a registration, if heap is not nil and differs. The broker keeps its
+// epoch and its state, as when Kafka's controller amends a registration, so no partition changes.
+func changeHeapLimit(b *metadata.Broker, heap *int64) []metadata.Record {
+	if heap == nil || UnannouncedHeap(b, *heap) == nil {
+		return nil
+	}
+	r := b.Record()
+	isHeapLimit := func(f metadata.BrokerFeature) bool { return f.Name == extension.HeapLimitFeature }
+	r.Features = append(slices.DeleteFunc(slices.Clone(r.Features), isHeapLimit), AnnounceHeapLimit(*heap)...)
+	return []metadata.Record{r}
 }
 
 // A capacity counts the new partitions of one decision.
@@ -68,7 +109,7 @@ func (c *capacity) admit(name string, records []metadata.Record) error {
 	}
 	exempt := topic.IsBrokerState(name) || name == topic.Schemas
 	for _, broker := range slices.Sorted(maps.Keys(added)) {
-		heap := int64(c.img.Broker(broker).FeatureLevel(extension.HeapLimitFeature)) << 20
+		heap := announcedHeap(c.img.Broker(broker))
 		replicas := c.replicas[broker] + added[broker]
 		needed := StateBytes(c.img, broker) + ReplicaBytes*int64(replicas) + PartitionBytes*int64(partitions)
 		// heap is 0 for a broker that has announced no limit.

@@ -31,6 +31,8 @@ type Heartbeat struct {
 
 	FrozenRoles *FrozenRoles // nil unless a stalled disk keeps the broker from applying metadata changes
 
+	HeapLimit *int64 // nil unless it differs from the registration's; 0 means none
+
 	Clock []clocks.Reading // the broker's own; empty for Kafka and earlier releases
 
 	Contacts   []liveness.Contact // the other brokers that this one has recently heard from
@@ -68,6 +70,9 @@ func (c *Controller) Heartbeat(ctx context.Context, h Heartbeat) (HeartbeatRespo
 			}
 			defer c.completeFailovers(img, g.now)
 			records, a, err := c.sessions.heartbeat(img, &h, g)
+			if len(records) == 0 && err == nil { // otherwise the next heartbeat repeats the limit
+				records = changeHeapLimit(b, h.HeapLimit)
+			}
 			if a.CaughtUp {
 				a.Suspects = c.opts.Liveness.Suspects(img, h.Broker)
 			}

@@ -6,6 +6,7 @@ const (
 	ContactsTag   = 10_001
 	SuspectsTag   = 10_002
 	ClocksTag     = 10_004
+	HeapLimitTag  = 10_005
 
 	HeartbeatIntervalFeature = "gregor.heartbeat.interval.ms"
 	HeapLimitFeature         = "gregor.heap.limit.mib"
@@ -35,6 +36,11 @@ var _ = declare(
 		Purpose: "the nodes' clocks, so that one that is far ahead deletes nothing by time",
 	},
 	Entry{
+		Kind: TaggedField, In: "BrokerHeartbeat", Number: HeapLimitTag, Permission: clusterAction,
+		Codec:   "request: the heap limit in bytes (int64), or 0 for none; absent while the registration has it",
+		Purpose: "the controller updates the registration after a change of the broker's memory limit",
+	},
+	Entry{
 		Kind: Feature, In: "BrokerRegistration", Name: HeartbeatIntervalFeature,
 		Codec:   "the highest level is the interval in milliseconds",
 		Purpose: "allows the controller to fence a silent broker before its session expires",
@@ -42,7 +48,7 @@ var _ = declare(
 	Entry{
 		Kind: Feature, In: "BrokerRegistration", Name: HeapLimitFeature,
 		Codec:   "the highest level is the heap limit in MiB; absent without a limit, or from 32 GiB",
-		Purpose: "the controller rejects new partitions for which the broker lacks the memory",
+		Purpose: "the controller rejects new partitions, ACLs, users and configs for which the node lacks the memory; controllers register it too",
 	},
 	Entry{
 		Kind: Feature, In: "BrokerRegistration", Name: SettingFeaturePrefix + "KEY",

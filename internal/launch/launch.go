@@ -22,6 +22,7 @@ const releaseDelay = 250 * time.Millisecond
 // Prepare sets up the process for the nodes that it will run until ctx ends. o must have a logger.
 func Prepare(ctx context.Context, o gregor.Options) {
 	memlimit.Apply()
+	memlimit.PaceCollector(ctx)
 	go memlimit.ReleaseUnused(ctx)
 	if os.Getenv("INVOCATION_ID") != "" && (o.Process == nil || o.Process.ReadOnly == nil) { // set by systemd
 		warnOfSandbox(o, writable)

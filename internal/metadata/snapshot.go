@@ -56,7 +56,7 @@ func compareBool(a, b bool) int {
 func (i *Image) clusterRecords() iter.Seq[Record] {
 	return func(yield func(Record) bool) {
 		for _, id := range slices.Sorted(maps.Keys(i.brokers)) {
-			if !yield(i.brokers[id].record()) {
+			if !yield(i.brokers[id].Record()) {
 				return
 			}
 		}
@@ -68,7 +68,8 @@ func (i *Image) clusterRecords() iter.Seq[Record] {
 	}
 }
 
-func (b *Broker) record() *RegisterBrokerRecord {
+// Record returns a record that gives a broker the registration b.
+func (b *Broker) Record() *RegisterBrokerRecord {
 	return &RegisterBrokerRecord{
 		BrokerID: b.ID, BrokerEpoch: b.Epoch, IncarnationID: b.IncarnationID, EndPoints: b.Endpoints, Features: b.Features, Rack: b.Rack,
 		Fenced: b.Fenced, InControlledShutdown: b.InControlledShutdown, LogDirs: b.LogDirs, CordonedLogDirs: b.CordonedLogDirs,

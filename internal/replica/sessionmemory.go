@@ -71,6 +71,13 @@ func (c *Sessions) chargeLocked(s *Session, m sessionMemory) {
 	s.charged = m
 }
 
+// SetBytesMax changes SessionOptions.BytesMax. A session that no longer fits ends when it changes its size.
+func (c *Sessions) SetBytesMax(bytes int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.o.BytesMax = bytes
+}
+
 // fitsLocked reports whether a session may hold m. If necessary it first evicts the sessions that are no longer used,
 // and then those of connections.
 func (c *Sessions) fitsLocked(s *Session, m sessionMemory, now time.Time) bool {

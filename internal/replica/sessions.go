@@ -42,7 +42,7 @@ type SessionOptions struct {
 // Sessions is the fetch session cache. It remembers what each client fetches, so that the client sends only changes.
 // (Kafka class FetchSessionCache.)
 type Sessions struct {
-	o SessionOptions
+	o SessionOptions // mu guards BytesMax
 
 	// These find a *Session by its ID, or by the context of its connection. They change under mu.
 	byID, byConnection sync.Map

@@ -3,6 +3,7 @@ package rpc
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"fmt"
 	"time"
 
@@ -128,6 +129,9 @@ func heartbeatRequest(h *controller.Heartbeat) *kmsg.BrokerHeartbeatRequest {
 	}
 	if len(h.Unreached) > 0 {
 		req.UnknownTags.Set(extension.SuspectsTag, liveness.EncodeContacts(h.Unreached))
+	}
+	if h.HeapLimit != nil {
+		req.UnknownTags.Set(extension.HeapLimitTag, binary.BigEndian.AppendUint64(nil, uint64(*h.HeapLimit)))
 	}
 	if len(h.Clock) > 0 {
 		req.UnknownTags.Set(extension.ClocksTag, clocks.Encode(h.Clock))

@@ -16,12 +16,12 @@ import (
 
 // RegisterController registers the controller s with the active controller at address (KIP-919). protocols has the
 // security protocol of each of its endpoints.
-func (m *MetadataSource) RegisterController(ctx context.Context, address string, s quorum.VoterInfo, protocols []int16, incarnation uuid.UUID) error {
+func (m *MetadataSource) RegisterController(ctx context.Context, address string, s quorum.VoterInfo, protocols []int16, incarnation uuid.UUID, own []metadata.BrokerFeature) error {
 	req := &kmsg.ControllerRegistrationRequest{ControllerID: s.NodeID, IncarnationID: incarnation}
 	for i, e := range s.Endpoints {
 		req.Listeners = append(req.Listeners, kmsg.ControllerRegistrationRequestListener{Name: e.Name, Host: e.Host, Port: e.Port, SecurityProtocol: protocols[i]})
 	}
-	for _, f := range metadata.BrokerFeatures() {
+	for _, f := range append(metadata.BrokerFeatures(), own...) {
 		req.Features = append(req.Features, kmsg.ControllerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.MinSupportedVersion, MaxSupportedVersion: f.MaxSupportedVersion})
 	}
 	received, err := m.Request(ctx, address, req, 0)

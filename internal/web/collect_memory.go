@@ -25,9 +25,9 @@ type MemoryPool struct {
 type UnpooledMemory struct{ ScanBuffers, TxnSummaries int64 }
 
 // Memory collects the metrics of the memory budget.
-func Memory(state *statebudget.Ledger, pools func() []MemoryPool, unpooled func() UnpooledMemory) Collector {
+func Memory(heap func() int64, state *statebudget.Ledger, pools func() []MemoryPool, unpooled func() UnpooledMemory) Collector {
 	return func(w *metrics.Writer) {
-		w.Single(memoryHeapLimit, state.Heap())
+		w.Single(memoryHeapLimit, heap())
 		eachKind := eachOf(w, state.Accounts(), func(a **statebudget.Account) []string { return []string{(*a).Kind().Label()} })
 		eachKind(stateUsed, func(a **statebudget.Account) int64 { return (*a).Used() })
 		eachKind(stateLimit, func(a **statebudget.Account) int64 {

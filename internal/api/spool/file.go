@@ -22,7 +22,7 @@ import (
 type Spool struct {
 	FS     vfs.FS
 	Dirs   func() []string // the log directories that can take new records now
-	SetMax int64           // the size of the largest record set that may be loaded
+	SetMax func() int64    // returns the size of the largest record set that may be loaded
 
 	created atomic.Uint64
 	buffers scratch.Pool[byte]
@@ -90,7 +90,7 @@ func (s sink) Write(p []byte) (int, error) {
 func (f *File) add(head []byte, rest io.Reader, size int) (offset int64, err error) {
 	to := io.Discard
 	offset = f.size
-	if int64(size) <= f.spool.SetMax {
+	if int64(size) <= f.spool.SetMax() {
 		to = f.writer
 		f.size += int64(size)
 		f.largest = max(f.largest, int64(size))
@@ -112,7 +112,7 @@ func (f *File) Memory() int64 { return 2 * f.loads.Size() }
 // Load returns a record set, which the caller must pass to Unload. Concurrent calls wait for each other to stay within Memory.
 func (f *File) Load(ctx context.Context, s Stub) ([]byte, error) {
 	size := int64(s.Size())
-	if size > f.spool.SetMax {
+	if size > f.spool.SetMax() {
 		return nil, ErrTooLarge
 	}
 	if f.err != nil {

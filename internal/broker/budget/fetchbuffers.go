@@ -19,20 +19,21 @@ const responsesPerFetcher = 3
 // FetchBuffers divides memory equally among the connections of the replica fetchers. It lowers the size of their
 // requests and never makes one wait, because a leader that hangs must not delay replication from the others.
 type FetchBuffers struct {
-	limit       int64 // 0: no limit
+	limit       atomic.Int64 // 0: no limit
 	connections atomic.Int64
 	used        atomic.Int64
 }
 
 // Memory returns the bytes that the connections hold, and their limit, which is 0 if there is none.
-func (f *FetchBuffers) Memory() (used, limit int64) { return f.used.Load(), f.limit }
+func (f *FetchBuffers) Memory() (used, limit int64) { return f.used.Load(), f.limit.Load() }
 
 // maxBytes returns how much one fetch may request.
 func (f *FetchBuffers) maxBytes(wanted int) int {
-	if f.limit == 0 {
+	limit := f.limit.Load()
+	if limit == 0 {
 		return wanted
 	}
-	return int(min(int64(wanted), max(f.limit/responsesPerFetcher/max(f.connections.Load(), 1), fetchBytesMin)))
+	return int(min(int64(wanted), max(limit/responsesPerFetcher/max(f.connections.Load(), 1), fetchBytesMin)))
 }
 
 // Add gives a connection its share until it is closed.

@@ -1,6 +1,7 @@
 package budget
 
 import (
+	"cmp"
 	"log/slog"
 	"sync/atomic"
 
@@ -25,7 +26,8 @@ type Pools struct {
 	CoordinatorLoads, TierUploads memlimit.Budget
 	ReplicaFetches                FetchBuffers
 
-	heap             int64 // the heap limit, or 0 if there is none
+	heap             heapLimit
+	recordSetMax     atomic.Int64
 	logger           *slog.Logger
 	dedupeConfigured atomic.Int64 // the value of log.cleaner.dedupe.buffer.size that was checked last
 }
@@ -36,11 +38,11 @@ func New(c *config.Broker, env hostenv.Env, logger *slog.Logger) (*Pools, error)
 	if err != nil {
 		return nil, err
 	}
-	p := &Pools{Descriptors: shareDescriptors(limit, len(c.LogDirs())), Caches: segment.NewCaches(), heap: env.Memory(), logger: logger}
+	p := &Pools{Descriptors: shareDescriptors(limit, len(c.LogDirs())), Caches: segment.NewCaches(), logger: logger}
 	if c.String(config.RegistryListenerKey) != "" {
 		p.Descriptors = p.Descriptors.withRegistry()
 	}
-	p.divideMemory(c)
+	p.divideMemory(c, env)
 	s := &p.Descriptors
 	p.Caches.Files.SetMax(s.Segments / segmentsPerSlot)
 	log := logger.Debug
@@ -51,55 +53,70 @@ func New(c *config.Broker, env hostenv.Env, logger *slog.Logger) (*Pools, error)
 	return p, nil
 }
 
-func (p *Pools) divideMemory(c *config.Broker) {
-	p.State = statebudget.New(p.heap)
-	p.Caches.Indexes = segment.NewIndexCache(IndexPagesShare.Of(p.heap))
-	p.CoordinatorLoads.SetSize(CoordinatorLoadShare.Of(p.heap))
-	p.TierUploads.SetSize(TierUploadsShare.Of(p.heap))
-	if !c.IsSet("replica.fetch.response.max.bytes") {
-		p.ReplicaFetches.limit = replicaFetchShare.Of(p.heap)
-	}
-	if p.heap > 0 { // the budget belongs to the process, whose other brokers may have a limit
-		record.SetDecompressionMemory(decompressionShare.Of(p.heap))
-	}
+// divideMemory creates the pools, and makes them follow the heap limit.
+func (p *Pools) divideMemory(c *config.Broker, env hostenv.Env) {
+	p.heap.read = env.Memory
+	p.heap.bytes.Store(env.Memory())
+	p.State = statebudget.New(0)
+	p.Caches.Indexes = segment.NewIndexCache(0)
+	machine := env.MachineMemory()
+	wasLimited := false
+	p.Follow(func() {
+		heap := p.Heap()
+		p.recordSetMax.Store(max(p.Limits(c).OneRequest, oneRequestShare.Of(heap)))
+		p.State.SetHeap(cmp.Or(heap, machine))
+		segment.ResizeIndexCache(p.Caches.Indexes, IndexPagesShare.Of(heap))
+		p.CoordinatorLoads.SetSize(CoordinatorLoadShare.Of(heap))
+		p.TierUploads.SetSize(TierUploadsShare.Of(heap))
+		if !c.IsSet("replica.fetch.response.max.bytes") {
+			p.ReplicaFetches.limit.Store(replicaFetchShare.Of(heap))
+		}
+		if heap > 0 || wasLimited { // the budget belongs to the process, whose other brokers may have a limit
+			record.SetDecompressionMemory(decompressionShare.Of(heap))
+		}
+		wasLimited = heap > 0
+	})
 }
 
 // Limits returns the limits for requests and responses.
-func (p *Pools) Limits(c *config.Broker) Limits { return newMemoryLimits(c, p.heap) }
+func (p *Pools) Limits(c *config.Broker) Limits { return newMemoryLimits(c, p.Heap()) }
 
 // Journals returns the limit for the buffers of the log directories' journals.
-func (p *Pools) Journals() int64 { return journalsShare.Of(p.heap) }
+func (p *Pools) Journals() int64 { return journalsShare.Of(p.Heap()) }
 
 // Registry returns the limits of the schema registry.
 func (p *Pools) Registry(c *config.Broker) host.Memory {
 	return host.Memory{
-		Stored: storedSchemasShare.Of(p.heap), Cache: schemaCacheShare.Of(p.heap), Messages: schemaMessagesShare.Of(p.heap), Work: p.Limits(c).OneRequest,
+		Stored: storedSchemasShare.Of(p.Heap()), Cache: schemaCacheShare.Of(p.Heap()), Messages: schemaMessagesShare.Of(p.Heap()), Work: p.Limits(c).OneRequest,
 	}
 }
 
-// WithLimits completes the configuration of a server. The controller listeners have their own server, so that
+// NewServer returns a server whose memory follows the heap limit. The controller listeners have their own server, so that
 // the clients of a combined node cannot use up the memory that its controller needs.
-func (p *Pools) WithLimits(c *config.Broker, w wire.Config) wire.Config {
-	m := newMemoryLimits(c, p.heap)
-	w.BufferBytes = m.Requests
-	w.ResponseBytes = m.Responses
-	w.PendingBytes = int(UnauthenticatedShare.Of(p.heap))
-	w.HeldMax = heldRequestMax(m.OneRequest, p.heap)
-	return w
+func (p *Pools) NewServer(c *config.Broker, w wire.Config) *wire.Server {
+	server := wire.NewServer(w)
+	p.Follow(func() {
+		m := p.Limits(c)
+		server.SetMemory(wire.Memory{
+			BufferBytes:   m.Requests,
+			HeldMax:       heldRequestMax(m.OneRequest, p.Heap()),
+			ResponseBytes: m.Responses,
+			PendingBytes:  int(UnauthenticatedShare.Of(p.Heap())),
+		})
+	})
+	return server
 }
 
 // RecordSetMax returns the size of the largest record set in a spooled request. A low gregor.request.max.memory.bytes does not lower it,
 // because that key is about decoding.
-func (p *Pools) RecordSetMax(c *config.Broker) int64 {
-	return max(p.Limits(c).OneRequest, oneRequestShare.Of(p.heap))
-}
+func (p *Pools) RecordSetMax() int64 { return p.recordSetMax.Load() }
 
 // CleanerConfig returns the cleaner's settings within the memory limit. It warns once about each configured buffer size
 // that does not fit.
 func (p *Pools) CleanerConfig(c *config.Broker) cleaner.Config {
 	own := cleaner.BrokerConfig(c)
 	configured := own.DedupeBytes
-	own.DedupeBytes = offsetMapBytes(c, p.heap)
+	own.DedupeBytes = offsetMapBytes(c, p.Heap())
 	previous := p.dedupeConfigured.Swap(configured)
 	if configured != previous && configured > own.DedupeBytes && c.IsSet(dedupeBufferKey) {
 		p.logger.Warn(dedupeBufferKey+" is reduced to half of the heap limit; lower it, or give the broker more memory",

@@ -25,7 +25,7 @@ func (cs *Set) groupOptions() group.Options {
 			replicas: cs.opts.Replicas,
 			timeout:  func() time.Duration { return cs.opts.Settings.Now().Milliseconds("offsets.commit.timeout.ms") },
 			loadBuffer: func() int {
-				return budget.LoadBufferBytes(cs.opts.Settings.Now(), "offsets.load.buffer.size", cs.opts.Env.Memory())
+				return budget.LoadBufferBytes(cs.opts.Settings.Now(), "offsets.load.buffer.size", cs.opts.Pools.Heap())
 			},
 			loads: &cs.opts.Pools.CoordinatorLoads,
 		},
@@ -41,7 +41,7 @@ func (cs *Set) groupOptions() group.Options {
 			return min(time.Duration(cs.opts.Settings.Now().Long("offsets.retention.minutes")), config.Never/time.Minute) * time.Minute
 		},
 		KeepsUnread:        func() bool { return !cs.opts.Settings.Now().IsSet("offsets.retention.minutes") },
-		IdleOffsetBytesMax: budget.IdleOffsetsShare.Of(cs.opts.Env.Memory()),
+		IdleOffsetBytesMax: func() int64 { return budget.IdleOffsetsShare.Of(cs.opts.Pools.Heap()) },
 		LogRanges:          cs.readLogRanges,
 		Random: func(partition int32) io.Reader {
 			return cs.opts.Env.Random(fmt.Sprintf("members in partition %d", partition))

@@ -23,7 +23,7 @@ func (cs *Set) makeShareStates(c *config.Broker) {
 			replicas: cs.opts.Replicas,
 			timeout:  func() time.Duration { return c.Milliseconds("share.coordinator.write.timeout.ms") },
 			loadBuffer: func() int {
-				return budget.LoadBufferBytes(c, "share.coordinator.load.buffer.size", cs.opts.Env.Memory())
+				return budget.LoadBufferBytes(c, "share.coordinator.load.buffer.size", cs.opts.Pools.Heap())
 			},
 			loads: &cs.opts.Pools.CoordinatorLoads,
 		},

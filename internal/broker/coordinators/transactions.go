@@ -29,7 +29,7 @@ func (cs *Set) makeTransactions(c *config.Broker) {
 		replicas: cs.opts.Replicas,
 		timeout:  func() time.Duration { return c.Milliseconds("request.timeout.ms") },
 		loadBuffer: func() int {
-			return budget.LoadBufferBytes(c, "transaction.state.log.load.buffer.size", cs.opts.Env.Memory())
+			return budget.LoadBufferBytes(c, "transaction.state.log.load.buffer.size", cs.opts.Pools.Heap())
 		},
 		loads: &cs.opts.Pools.CoordinatorLoads,
 	}}

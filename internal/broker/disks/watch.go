@@ -107,12 +107,12 @@ func (c *diskCondition) cause() controller.WithdrawalCause {
 
 // NewWatch returns a Watch of the file operations that go through Queue.FS. The queue limits the threads that the log
 // directories occupy. It is above the monitor, so that a long queue on a working disk is not a stall.
-func NewWatch(fsys vfs.FS, c *config.Broker, env hostenv.Env, logger *slog.Logger, started *component.Stack) *Watch {
+func NewWatch(fsys vfs.FS, c *config.Broker, env hostenv.Env, heap int64, logger *slog.Logger, started *component.Stack) *Watch {
 	w := &Watch{timeout: c.Milliseconds("gregor.disk.stall.timeout.ms"), logger: logger, changed: make(chan struct{}, 1)}
 	w.monitor = diskhealth.New(fsys, append(slices.Clone(c.LogDirs()), c.MetadataLogDir()), w.timeout)
 	w.current.Store(&diskCondition{onStall: make(chan struct{})})
 	w.outpaced.Store(new(outpacedDirs))
-	r := diskqueue.Resources{Heap: env.Memory()}
+	r := diskqueue.Resources{Heap: heap}
 	if env.FS == nil { // otherwise the broker must not depend on the host
 		r.CPUs, r.Threads = runtime.GOMAXPROCS(0), memlimit.Threads()
 	}

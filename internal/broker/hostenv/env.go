@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"sync"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/security/sasl/jaas"
@@ -43,8 +42,12 @@ type Env struct {
 	Now func() time.Time
 	// Descriptors returns the broker's limit of file descriptors, for files and connections together.
 	Descriptors func() (int, error)
-	// Memory returns the heap limit in bytes, or 0 if there is none.
+	// Memory returns the heap limit in bytes, or 0 if there is none. The result may change while the broker runs, so
+	// components use budget.Pools.Heap, which follows it.
 	Memory func() int64
+	// MachineMemory returns what the heap limit could be on this machine, or 0 if that is unknown. It limits the state of
+	// a broker that has no heap limit.
+	MachineMemory func() int64
 
 	// FalseAlarm makes the failure detectors wrong, so that tests can show that safety does not depend on them. They ask
 	// it a few times per second about each node that they watch, and treat the node as failed if it returns true. It
@@ -77,9 +80,15 @@ func (w Env) Complete() Env {
 		}
 	}
 	if w.Memory == nil {
-		w.Memory = sync.OnceValue(memlimit.Heap)
+		w.Memory = memlimit.Heap
 		if w.FS != nil && w.Network != nil {
 			w.Memory = func() int64 { return 0 }
+		}
+	}
+	if w.MachineMemory == nil {
+		w.MachineMemory = memlimit.Machine
+		if w.FS != nil && w.Network != nil {
+			w.MachineMemory = func() int64 { return 0 }
 		}
 	}
 	if w.Now == nil {

@@ -32,10 +32,10 @@ func (m *Member) Bind(ctx context.Context, c *config.Broker, pools *budget.Pools
 		hostenv.CloseAll(m.Sockets)
 		return nil
 	})
-	server := wire.NewServer(pools.WithLimits(c, wire.Config{
+	server := pools.NewServer(c, wire.Config{
 		Handler: handler, Security: m.opts.Channels.ListenerSecurity(m.Sockets, m),
 		MaxRequestSize: c.Int("socket.request.max.bytes"), IdleTimeout: c.Milliseconds("connections.max.idle.ms"), Logger: m.opts.Logger,
-	}))
+	})
 	m.Server = server
 	m.opts.Started.OnStop("controller connections", server.Shutdown)
 	return nil

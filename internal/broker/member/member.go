@@ -29,6 +29,7 @@ import (
 
 // Options are the parts of a node that a Member uses.
 type Options struct {
+	Heap     func() int64 // returns the current heap limit, or 0
 	Env      hostenv.Env
 	Channels *channels.Set
 	Timings  lifecycle.Timings

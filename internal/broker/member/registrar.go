@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/rpc"
@@ -33,6 +34,7 @@ type controllerRegistrar struct {
 	own         string                      // host:port at which this node reaches itself
 	protocols   []int16                     // of its endpoints
 	incarnation uuid.UUID
+	heap        func() int64
 	timeout     time.Duration
 	fail        func(error)
 	kafka       *kafkaVoters
@@ -51,7 +53,7 @@ func (m *Member) startRegistrar(c *config.Broker) {
 	k := &controllerRegistrar{
 		quorum: m.quorum, source: rpc.MetadataSource{ClusterID: m.Active.ClusterID, Request: m.Fetches.Request}, own: m.Sockets[0].Socket.Addr().String(),
 		incarnation: uuid.From(m.opts.Env.Random("incarnations")), timeout: m.tuning.RequestTimeout, fail: m.opts.Fail, logger: m.opts.Logger,
-		disconnect: m.Fetches.Close, kafka: &m.kafka,
+		disconnect: m.Fetches.Close, kafka: &m.kafka, heap: m.opts.Heap,
 	}
 	for _, l := range m.Sockets {
 		k.protocols = append(k.protocols, l.Endpoint.SecurityProtocol)
@@ -117,10 +119,11 @@ func (k *controllerRegistrar) step(ctx context.Context) error {
 			return err
 		}
 	}
-	if k.isRegistered(k.quorum.Image(), own.NodeID) {
+	img, heap := k.quorum.Image(), k.heap()
+	if k.isRegistered(img, own.NodeID) && !controller.HasOtherHeap(img.Controllers()[own.NodeID], heap) {
 		return nil
 	}
-	return k.source.RegisterController(ctx, leader.Address, own, k.protocols, k.incarnation)
+	return k.source.RegisterController(ctx, leader.Address, own, k.protocols, k.incarnation, controller.AnnounceHeapLimit(heap))
 }
 
 // isRegistered reports whether the metadata has this incarnation of the controller, or its metadata.version predates

@@ -27,7 +27,7 @@ func (ts *Tier) makeCatalog(c *config.Broker) {
 	ts.catalogLog = &rpc.RemoteLogMetadata{
 		TopicReader: rpc.TopicReader{
 			Name: topic.RemoteLogMetadata, NodeID: ts.opts.Logs.NodeID(), Remote: peers, Timeout: timeout / 2,
-			Memory: budget.CoordinatorLoadShare.Of(ts.opts.Env.Memory()),
+			Memory: budget.CoordinatorLoadShare.Of(ts.opts.Pools.Heap()),
 		},
 		Metadata: ts.opts.Quorum.Image, Changed: peers.Changed,
 		CreateTopic: func(ctx context.Context) error {

@@ -28,11 +28,17 @@ func (ts *Tier) MakeReader(c *config.Broker) *reader.Reader {
 	return r
 }
 
-// ConfigureReads applies the current values of the dynamic keys.
+// ConfigureReads applies the current heap limit and the current values of the dynamic keys.
 func (ts *Tier) ConfigureReads() {
-	if r := ts.Reader(); r != nil {
-		r.Configure(ts.readerSettings(ts.opts.Settings.Now()))
+	r := ts.Reader()
+	if r == nil {
+		return
 	}
+	c := ts.opts.Settings.Now()
+	if t := c.Tier(); t != nil && t.CacheSize == 0 {
+		ts.Storage.SetCacheSize(budget.TierCacheShare.Of(ts.opts.Pools.Heap()))
+	}
+	r.Configure(ts.readerSettings(c))
 }
 
 func (ts *Tier) readerSettings(c *config.Broker) reader.Settings {
@@ -41,8 +47,8 @@ func (ts *Tier) readerSettings(c *config.Broker) reader.Settings {
 		MaxWait:        c.Milliseconds("remote.fetch.max.wait.ms"),
 		LookupTimeout:  c.Milliseconds("remote.list.offsets.request.timeout.ms"),
 		BytesPerSecond: c.Long("remote.log.manager.fetch.max.bytes.per.second"),
-		Reads:          budget.RemoteReadsMax(reads, ts.Storage.Stats().CacheSize, ts.opts.Env.Memory()),
-		ReadBytes:      budget.TierCacheShare.Of(ts.opts.Env.Memory()) / 4,
+		Reads:          budget.RemoteReadsMax(reads, ts.Storage.Stats().CacheSize, ts.opts.Pools.Heap()),
+		ReadBytes:      budget.TierCacheShare.Of(ts.opts.Pools.Heap()) / 4,
 	}
 }
 

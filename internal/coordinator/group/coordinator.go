@@ -45,7 +45,7 @@ type Options struct {
 	OffsetsRetention func() time.Duration
 	// KeepsUnread reports whether offsets outlast that period while their group would otherwise skip records. Nil means no.
 	KeepsUnread        func() bool
-	IdleOffsetBytesMax int64 // limits the memory of those offsets
+	IdleOffsetBytesMax func() int64 // limits the memory of those offsets
 
 	// LogRanges stores the offsets that the leaders return before ctx ends. It may be called concurrently. If it is nil,
 	// no offset is known.

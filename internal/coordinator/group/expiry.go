@@ -90,7 +90,7 @@ func (s *Shard) expire(step *coordinator.Step) {
 		}
 	}
 	slices.SortFunc(idle, oldestFirst)
-	keepFromMs := s.o.idleMemory.update(s, idle, s.o.IdleOffsetBytesMax)
+	keepFromMs := s.o.idleMemory.update(s, idle, s.o.idleOffsetBytesMax())
 	s.evictable = []idleGroup{}
 	for _, g := range idle {
 		list := s.pastRetention(g.group, step.NowMs(), mirrored)

@@ -116,7 +116,14 @@ func (c *Coordinator) IdleOffsetBytes() (used, limit int64) {
 	m := &c.o.idleMemory
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.bytesFromLocked(0), c.o.IdleOffsetBytesMax
+	return m.bytesFromLocked(0), c.o.idleOffsetBytesMax()
+}
+
+func (o *Options) idleOffsetBytesMax() int64 {
+	if o.IdleOffsetBytesMax == nil {
+		return 0
+	}
+	return o.IdleOffsetBytesMax()
 }
 
 // groupsMax returns the shard's share of gregor.groups.max.

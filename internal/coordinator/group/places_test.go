@@ -32,7 +32,7 @@ func newPlacesTest(t *testing.T) *placesTest {
 	p.configure = func(o *Options) {
 		o.Now = func() time.Time { return p.now }
 		o.KeepsUnread = func() bool { return p.keeps }
-		o.IdleOffsetBytesMax = p.memory
+		o.IdleOffsetBytesMax = func() int64 { return p.memory }
 		o.LogRanges = p.readRanges
 	}
 	p.grow("t", 2)

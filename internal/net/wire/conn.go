@@ -19,7 +19,7 @@ import (
 // deferredMax is how many responses a connection may queue before it stops reading requests.
 const deferredMax = 64
 
-// queuedUnchargedMax is the size of the largest queued response that does not count against Config.ResponseBytes.
+// queuedUnchargedMax is the size of the largest queued response that does not count against Memory.ResponseBytes.
 const queuedUnchargedMax = 4 << 10
 
 // A Conn is a client connection. Its exported methods are safe for concurrent use, unless they say otherwise.

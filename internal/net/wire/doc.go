@@ -16,7 +16,7 @@
 //
 //   - A connection borrows a read buffer only while it has unprocessed bytes, so an idle connection holds a goroutine
 //     but no buffer. A frame that fits in the read buffer is handled in place. A larger one, called a long frame, is
-//     read into its own buffer, which counts against Config.BufferBytes. One above Config.HeldMax goes to the Spooler.
+//     read into its own buffer, which counts against Memory.BufferBytes. One above Memory.HeldMax goes to the Spooler.
 //   - If the client pipelines, responses accumulate in one buffer until the socket has no further request, the Handler
 //     is about to wait, or the buffer is large. Otherwise each response is sent before the next read.
 //   - A file range (Response.AppendSlice) of at least 64 KiB is sent with sendfile. A shorter one is read into the

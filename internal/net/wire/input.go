@@ -177,7 +177,7 @@ func (c *Conn) rawRead(f func(uintptr) bool) (int, error) {
 }
 
 // longFrame reads a frame of size bytes, which is more than the read buffer holds. Its buffer grows as the bytes
-// arrive, and only the buffer counts against Config.BufferBytes, not the announced size.
+// arrive, and only the buffer counts against Memory.BufferBytes, not the announced size.
 func (c *Conn) longFrame(size int) ([]byte, error) {
 	if c.session != nil {
 		if err := c.session.Expect(size); err != nil {
@@ -189,8 +189,8 @@ func (c *Conn) longFrame(size int) ([]byte, error) {
 	}
 	c.readingLong.Store(true)
 	defer c.readingLong.Store(false)
-	if held := c.server.cfg.HeldMax; held > 0 && int64(size) > held {
-		return c.spooledFrame(size)
+	if held := c.server.heldMax.Load(); held > 0 && int64(size) > held {
+		return c.spooledFrame(size, held)
 	}
 	if err := c.beginLongFrame(size); err != nil {
 		return nil, err
@@ -264,7 +264,7 @@ func (c *Conn) growLongFrame(arrived []byte, size int) error {
 const collectBeforeMin = 32 << 20
 
 func (c *Conn) moveLongFrame(arrived []byte, capacity int) {
-	if capacity >= collectBeforeMin && int64(capacity) > c.server.requests.size/2 {
+	if capacity >= collectBeforeMin && int64(capacity) > c.server.requests.size.Load()/2 {
 		// Go's memory limit is soft: a heap that garbage has filled to the limit would exceed it by the whole buffer.
 		runtime.GC()
 	}

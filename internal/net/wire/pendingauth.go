@@ -27,14 +27,19 @@ var (
 // address that holds the most bytes. It does not reject the newest connection, because a legitimate client
 // authenticates within milliseconds, and lingering connections must not lock it out.
 type pendingAuth struct {
-	bytesMax int // one address may hold half
-
 	// Invariant: each connection in all is also in the queue of its origin, and the bytes of a queue are the sum over
-	// its connections. Whenever mu is free, the limits of bytesMax hold and byAddr has no empty queue.
-	mu     sync.Mutex // also guards the pendingConns
-	all    pendingQueue
-	byAddr map[netip.Addr]*pendingQueue // keyed by originOf
-	heavy  map[*pendingQueue]bool       // the queues in byAddr that exceed heavyBytes; a few hundred at most
+	// its connections. Whenever mu is free, byAddr has no empty queue. The limits of bytesMax hold after each add.
+	mu       sync.Mutex // also guards the pendingConns
+	bytesMax int        // one address may hold half
+	all      pendingQueue
+	byAddr   map[netip.Addr]*pendingQueue // keyed by originOf
+	heavy    map[*pendingQueue]bool       // the queues in byAddr that exceed heavyBytes; a few hundred at most
+}
+
+func (l *pendingAuth) setMax(bytes int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.bytesMax = bytes
 }
 
 func (l *pendingAuth) bytes() int64 {

@@ -28,11 +28,11 @@ const slowBytesPerSecond = 16 << 20
 // not counted against the size and never waits. The overdraft goes to the waiter that came first. This rules out both
 // starvation and a deadlock of holders that all need more. The memory in use is at most the size plus one share.
 type pool struct {
-	size         int64
-	graceSeconds int64 // seconds that a share may wait for its client before it counts as slow
+	size         atomic.Int64 // changes under mu
+	graceSeconds int64        // seconds that a share may wait for its client before it counts as slow
 
 	// Invariant: holders has exactly the shares with held > 0, and used is the sum of their held without the overdraft, except
-	// while a share changes. Only resize can raise used above size.
+	// while a share changes. Only resize and setSize can leave used above size.
 	used      atomic.Int64
 	holders   metrics.Shards[holderList] // by connection
 	overdraft atomic.Pointer[share]      // changes under mu, while the share's owner waits or holds mu
@@ -67,24 +67,33 @@ type share struct {
 type waiter struct {
 	share   *share
 	want    int64
-	limit   int64 // maximum use of the pool after want is granted
+	final   int64 // the expected eventual size of the share
 	arrival int64
 	granted chan struct{}
 }
 
 // limitFor returns how full the pool may become for a request that will eventually need final bytes.
 func (p *pool) limitFor(final int64) int64 {
+	size := p.size.Load()
 	switch {
 	case final <= smallMax:
-		return p.size
+		return size
 	case final <= ordinaryMax:
-		return p.size - p.size/8
+		return size - size/8
 	}
-	return p.size - p.size/4
+	return size - size/4
+}
+
+// setSize changes the size, and serves the waiters that fit then.
+func (p *pool) setSize(size int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.size.Store(size)
+	p.grantLocked()
 }
 
 // spareLimit returns how full the pool may become with memory that is used only as an optimization.
-func (p *pool) spareLimit() int64 { return p.size / 4 }
+func (p *pool) spareLimit() int64 { return p.size.Load() / 4 }
 
 // tryGrow grows the share to want bytes if the pool's use then stays within limit, and reports whether it did.
 func (s *share) tryGrow(want, limit int64) bool {
@@ -100,11 +109,10 @@ func (s *share) tryGrow(want, limit int64) bool {
 // may not have grown.
 func (s *share) grow(ctx context.Context, want, final int64) error {
 	p := s.pool
-	limit := p.limitFor(final)
-	if s.tryGrow(want, limit) {
+	if s.tryGrow(want, p.limitFor(final)) {
 		return nil
 	}
-	w := &waiter{share: s, want: want, limit: limit, granted: make(chan struct{})}
+	w := &waiter{share: s, want: want, final: final, granted: make(chan struct{})}
 	p.mu.Lock()
 	p.mu.waits++
 	w.arrival = p.mu.waits
@@ -207,7 +215,7 @@ func (p *pool) allHolders(yield func(*share) bool) {
 func (p *pool) grantLocked() {
 	for len(p.mu.waiters) > 0 {
 		p.mu.waiters = slices.DeleteFunc(p.mu.waiters, func(w *waiter) bool {
-			fits := w.share.tryGrow(w.want, w.limit)
+			fits := w.share.tryGrow(w.want, p.limitFor(w.final))
 			if fits {
 				close(w.granted)
 			}
@@ -229,7 +237,7 @@ func (p *pool) exhausted() bool {
 	return p.exhaustedLocked()
 }
 
-func (p *pool) exhaustedLocked() bool { return len(p.mu.waiters) > 0 || p.used.Load() > p.size }
+func (p *pool) exhaustedLocked() bool { return len(p.mu.waiters) > 0 || p.used.Load() > p.size.Load() }
 
 // A victim is a connection that must be closed to free its memory.
 type victim struct {
@@ -272,7 +280,7 @@ type PoolStats struct {
 func (p *pool) stats() PoolStats {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	stats := PoolStats{Bytes: p.used.Load(), BytesMax: p.size, Waiting: len(p.mu.waiters)}
+	stats := PoolStats{Bytes: p.used.Load(), BytesMax: p.size.Load(), Waiting: len(p.mu.waiters)}
 	if s := p.overdraft.Load(); s != nil {
 		l := s.list()
 		l.mu.Lock()

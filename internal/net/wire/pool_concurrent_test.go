@@ -8,7 +8,8 @@ import (
 )
 
 func TestPoolWithRoomIsNotLocked(t *testing.T) {
-	p := &pool{size: 8 * mib}
+	p := new(pool)
+	p.setSize(8 * mib)
 	s := &share{pool: p, conn: new(Conn)}
 	p.mu.Lock() // a call that takes it never returns
 	err := s.grow(t.Context(), mib, mib)
@@ -22,7 +23,8 @@ func TestPoolWithRoomIsNotLocked(t *testing.T) {
 // The pool alternates between having room and having waiters. A lost wakeup would block the test.
 func TestPoolKeepsItsLimitUnderConcurrentUse(t *testing.T) {
 	const size, most = 10, 4
-	p := &pool{size: size}
+	p := new(pool)
+	p.setSize(size)
 	var held atomic.Int64
 	var all sync.WaitGroup
 	for number := range int64(6) {

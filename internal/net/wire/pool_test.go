@@ -295,7 +295,8 @@ func TestLimitWarningsAreRateLimited(t *testing.T) {
 
 // Records are read into the response only while memory is plentiful; otherwise they are sent from their files.
 func TestInliningNeedsSpareMemory(t *testing.T) {
-	p := &pool{size: 8 * mib}
+	p := new(pool)
+	p.setSize(8 * mib)
 	first, second := &Response{share: &share{pool: p, conn: new(Conn)}}, &Response{share: &share{pool: p, conn: new(Conn)}}
 	if !first.mayInline(mib) || second.mayInline(mib) || !second.mayInline(1000) {
 		t.Errorf("with %+v", p.stats())

@@ -18,7 +18,7 @@ type reservation struct {
 }
 
 // Reserve announces that the Handler is about to allocate n more bytes to decode the request or to build its response.
-// It waits until Config.ResponseBytes has room. It fails only if the connection ends, and every later call fails too.
+// It waits until Memory.ResponseBytes has room. It fails only if the connection ends, and every later call fails too.
 // The memory counts until the Handler returns; from then on the length of the response counts until it is sent.
 //
 // Only the Handler's goroutine may call Reserve. A request without a connection never waits.

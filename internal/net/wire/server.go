@@ -32,23 +32,14 @@ type Config struct {
 	Security           map[string]*ListenerSecurity // by listener name; a listener without an entry is PLAINTEXT
 	MaxRequestSize     int                          // socket.request.max.bytes
 	IdleTimeout        time.Duration                // connections.max.idle.ms; negative: never
-	BufferBytes        int64                        // queued.max.request.bytes: all frames above 64 KiB being read or handled
-	HeldMax            int64                        // the largest frame that is read into memory; 0: no limit
-	Spool              Spooler                      // takes larger Produce requests; may be nil
-	ResponseBytes      int64                        // gregor.queued.max.response.bytes: all large responses being built or sent
-	PendingBytes       int                          // all unauthenticated connections
+	Spool              Spooler                      // takes Produce requests above Memory.HeldMax; may be nil
 	SendBufferBytes    int                          // socket buffer size; 0 lets the kernel decide
 	ReceiveBufferBytes int                          // socket buffer size; 0 lets the kernel decide
 	Logger             *slog.Logger
 	Disk               *diskqueue.Queue // limits the threads in sendfile; may be nil
-}
 
-// Defaults of the memory limits in Config.
-const (
-	DefaultBufferBytes   = 512 << 20
-	DefaultResponseBytes = 128 << 20
-	DefaultPendingBytes  = 64 << 20
-)
+	Memory // until Server.SetMemory
+}
 
 // How many seconds a client may take to send a long request, or to read a large response, while other requests are
 // waiting for memory.
@@ -63,15 +54,6 @@ func (c Config) withDefaults() Config {
 	}
 	if c.IdleTimeout == 0 {
 		c.IdleTimeout = 10 * time.Minute
-	}
-	if c.BufferBytes == 0 {
-		c.BufferBytes = DefaultBufferBytes
-	}
-	if c.ResponseBytes == 0 {
-		c.ResponseBytes = DefaultResponseBytes
-	}
-	if c.PendingBytes == 0 {
-		c.PendingBytes = DefaultPendingBytes
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
@@ -90,6 +72,7 @@ type Server struct {
 	displacedTotal atomic.Int64
 	gathering      atomic.Int64 // connections that are sending a large response with TLS
 
+	heldMax             atomic.Int64 // Memory.HeldMax
 	requests, responses pool
 	exceeded            exceeded
 
@@ -125,10 +108,9 @@ func NewServer(cfg Config) *Server {
 	s := &Server{cfg: cfg.withDefaults()}
 	s.room.L = &s.mu
 	s.pending.byAddr, s.pending.heavy = map[netip.Addr]*pendingQueue{}, map[*pendingQueue]bool{}
-	s.pending.bytesMax = s.cfg.PendingBytes
 	s.handshakes = make(chan struct{}, max(runtime.GOMAXPROCS(0)-1, 1))
-	s.requests.size, s.requests.graceSeconds = s.cfg.BufferBytes, requestGraceSeconds
-	s.responses.size, s.responses.graceSeconds = s.cfg.ResponseBytes, responseGraceSeconds
+	s.requests.graceSeconds, s.responses.graceSeconds = requestGraceSeconds, responseGraceSeconds
+	s.SetMemory(cfg.Memory)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.mu.conns = map[*Conn]struct{}{}
 	s.mu.perIP = map[netip.Addr]int{}

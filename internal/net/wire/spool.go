@@ -6,22 +6,22 @@ import (
 	"slices"
 )
 
-// A Spooler reads the body of a request that is larger than Config.HeldMax, and keeps most of it outside memory. It appends a
+// A Spooler reads the body of a request that is larger than Memory.HeldMax, and keeps most of it outside memory. It appends a
 // short form of the body to outline, up to a total of outlineMax bytes. The Handler gets that as Request.Body, and the rest as
 // Request.Spooled. After an error, the Spooler has released everything.
 type Spooler func(version int16, body io.Reader, outline []byte, outlineMax int) ([]byte, io.Closer, error)
 
 const produceKey = 0
 
-// A spooled request is charged this fraction of Config.BufferBytes, which also limits the number of open files.
+// A spooled request is charged this fraction of Memory.BufferBytes, which also limits the number of open files.
 const spoolDivisor = 8
 
-// outlineMin keeps a very small Config.BufferBytes from rejecting ordinary requests.
+// outlineMin keeps a very small Memory.BufferBytes from rejecting ordinary requests.
 const outlineMin = 512 << 10
 
-// spooledFrame reads a frame that is larger than Config.HeldMax. Only Produce can be that large: decoding any other request takes
+// spooledFrame reads a frame that is larger than Memory.HeldMax. Only Produce can be that large: decoding any other request takes
 // several times its size, so it is rejected before it is read.
-func (c *Conn) spooledFrame(size int) ([]byte, error) {
+func (c *Conn) spooledFrame(size int, heldMax int64) ([]byte, error) {
 	if err := c.need(readBufferSize); err != nil {
 		return nil, err
 	}
@@ -34,13 +34,13 @@ func (c *Conn) spooledFrame(size int) ([]byte, error) {
 	cfg := &c.server.cfg
 	if c.req.Key != produceKey || cfg.Spool == nil {
 		return nil, &LimitError{LimitRequestMemory, fmt.Sprintf(
-			"the request has %d bytes, but only %d fit into memory; send less in one request, or raise the limit", size, cfg.HeldMax)}
+			"the request has %d bytes, but only %d fit into memory; send less in one request, or raise the limit", size, heldMax)}
 	}
 	c.in.r += 4 + len(header)
 
 	c.readingLong.Store(false)
 	c.busy.Store(true)
-	outlineMax := max(cfg.BufferBytes/spoolDivisor, outlineMin)
+	outlineMax := max(c.server.requests.size.Load()/spoolDivisor, outlineMin)
 	if err := c.in.share.grow(c.ctx, outlineMax, int64(size)); err != nil {
 		return nil, err
 	}

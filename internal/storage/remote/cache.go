@@ -71,6 +71,8 @@ func (e *entry) cost() int64 { return entryOverhead + int64(max(cap(e.data), cap
 
 // A cache holds the least recently used items and limits their downloads.
 type cache struct {
+	size atomic.Int64 // Options.CacheSize, until Storage.SetCacheSize; changes under mu
+
 	options    *Options
 	ctx        context.Context // ends at close
 	cancel     context.CancelFunc
@@ -94,6 +96,7 @@ type cache struct {
 
 func (c *cache) init(o *Options) {
 	c.options, c.entries = o, map[itemKey]*entry{}
+	c.size.Store(o.CacheSize)
 	c.transfers, c.failures, c.failed = map[*transfer]bool{}, map[itemKey]*Failure{}, make(chan struct{}, 1)
 	c.order.newer, c.order.older = &c.order, &c.order
 	c.ctx, c.cancel = context.WithCancel(context.Background())
@@ -136,7 +139,7 @@ const (
 // start begins a download of items that the cache lacks, unless the limits forbid it. The caller must hold mu.
 func (c *cache) start(seg *Segment, d download, p priority) bool {
 	fits := 4*int64(c.stats.Downloads+1) <= int64(p)*int64(c.options.Downloads) &&
-		c.stats.InFlightBytes+d.memory <= c.options.CacheSize/8*int64(p)
+		c.stats.InFlightBytes+d.memory <= c.size.Load()/8*int64(p)
 	if c.ctx.Err() != nil || !fits && (p == forReadAhead || c.stats.Downloads > 0) {
 		return false
 	}
@@ -225,7 +228,7 @@ func (c *cache) charge(e *entry, bytes int64) {
 // makeRoomFor evicts the least recently used entries until the newest one fits. Manifests and indexes stay while they
 // use at most a quarter of the cache, because they cost a request like a block and are much smaller.
 func (c *cache) makeRoomFor(newest *entry) {
-	size := c.options.CacheSize
+	size := c.size.Load()
 	for c.stats.CacheBytes > size && c.order.newer != newest {
 		oldest := c.order.newer
 		if oldest.key.item < 0 && c.stats.CacheBytes-c.blocks <= size/4 && newest.cost() <= size/2 {

@@ -190,7 +190,7 @@ func (s *Storage) cipher(seg *Segment, m *manifest) (*segmentCipher, error) {
 // The caller must hold the cache's lock.
 func (s *Storage) blockDownload(seg Segment, m *manifest, first, last int32, p priority) download {
 	end := first + 1
-	limit := min(requestSize, s.options.CacheSize/8)
+	limit := min(requestSize, s.cache.size.Load()/8)
 	for end <= last && end-first < requestBlocks && m.start(end+1)-m.start(first) <= limit && s.cache.lacks(&seg, end, p) {
 		end++
 	}

@@ -28,8 +28,8 @@ func (s *Storage) ReadAhead(seg *Segment, from, to int64, following iter.Seq[Seg
 	if s.options.ReadAhead < 0 || from < 0 || to <= from {
 		return
 	}
-	distance := s.readers.advance(seg, from, to, s.options.ReadAhead, s.options.CacheSize/3, time.Now())
-	if m := s.cachedManifest(seg); m != nil && isCrowded(s.readers.number(), min(m.blockSize, m.size), s.options.CacheSize) {
+	distance := s.readers.advance(seg, from, to, s.options.ReadAhead, s.cache.size.Load()/3, time.Now())
+	if m := s.cachedManifest(seg); m != nil && isCrowded(s.readers.number(), min(m.blockSize, m.size), s.cache.size.Load()) {
 		s.cache.demote(seg, m.at(from), m.at(to)-1)
 		return
 	}

@@ -31,6 +31,17 @@ func New(store objectstore.Store, o Options) (*Storage, error) {
 // Layout returns Options.Layout.
 func (s *Storage) Layout() Layout { return s.options.Layout }
 
+// SetCacheSize replaces Options.CacheSize with a positive size, and evicts what no longer fits.
+func (s *Storage) SetCacheSize(bytes int64) {
+	c := &s.cache
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.size.Store(bytes)
+	if newest := c.order.older; newest != &c.order {
+		c.makeRoomFor(newest)
+	}
+}
+
 // Close cancels the downloads, waits for them and empties the cache.
 func (s *Storage) Close() { s.cache.close() }
 
@@ -68,6 +79,6 @@ func (s *Storage) Stats() Stats {
 	defer s.cache.mu.Unlock()
 	stats := s.cache.stats
 	stats.DownloadedBytes = s.cache.downloaded.Load()
-	stats.Waiting, stats.CacheSize = len(s.cache.queue), s.options.CacheSize
+	stats.Waiting, stats.CacheSize = len(s.cache.queue), s.cache.size.Load()
 	return stats
 }

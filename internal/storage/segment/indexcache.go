@@ -38,6 +38,9 @@ func NewIndexCache(maxBytes int64) *IndexCache {
 	return &IndexCache{cache: clockCache{budget: maxBytes}}
 }
 
+// ResizeIndexCache changes how many bytes of index entries a cache holds. It is no method, because those are public.
+func ResizeIndexCache(c *IndexCache, maxBytes int64) { c.cache.setBudget(maxBytes) }
+
 // DropIdle drops the pages and tails that were not used since the last call.
 func (c *IndexCache) DropIdle() { c.cache.evictIdle() }
 

@@ -25,15 +25,25 @@ const unlimited = 1 << 62
 
 // cgroupLimit returns the lowest memory limit of the process's control group and of its visible ancestors, in
 // cgroup v1 or v2. It returns 0 if there is no limit. root is the root of the file system.
-func cgroupLimit(root fs.FS) int64 {
+func cgroupLimit(root fs.FS, mounts []mount) int64 {
 	// Above memory.high the kernel throttles the process, which is no better for a broker than being killed.
-	return controllerLimit(root, "memory", []string{"memory.limit_in_bytes"}, []string{"memory.max", "memory.high"})
+	return controllerLimit(root, mounts, "memory", []string{"memory.limit_in_bytes"}, []string{"memory.max", "memory.high"})
+}
+
+// mountsOf returns the places that can have the limits of a controller.
+func mountsOf(root fs.FS, controller string) (mounts []mount) {
+	for _, m := range append(parseMounts(read(root, "/proc/self/mountinfo"), controller), usualMounts(controller)...) {
+		if !slices.Contains(mounts, m) {
+			mounts = append(mounts, m)
+		}
+	}
+	return mounts
 }
 
 // controllerLimit is cgroupLimit for the given files of any controller.
-func controllerLimit(root fs.FS, controller string, filesV1, filesV2 []string) (limit int64) {
+func controllerLimit(root fs.FS, mounts []mount, controller string, filesV1, filesV2 []string) (limit int64) {
 	groupV1, groupV2 := ownGroups(read(root, "/proc/self/cgroup"), controller)
-	for _, m := range append(parseMounts(read(root, "/proc/self/mountinfo"), controller), usualMounts(controller)...) {
+	for _, m := range mounts {
 		group, files := groupV2, filesV2
 		if m.v1 {
 			group, files = groupV1, filesV1

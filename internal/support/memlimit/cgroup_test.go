@@ -51,7 +51,7 @@ func TestCgroupLimit(t *testing.T) {
 		for name, text := range c.files {
 			root[name] = &fstest.MapFile{Data: []byte(text)}
 		}
-		if got := cgroupLimit(root); got != c.want {
+		if got := cgroupLimit(root, mountsOf(root, "memory")); got != c.want {
 			t.Errorf("%s: got a limit of %d, want %d", c.name, got, c.want)
 		}
 	}

@@ -1,16 +1,22 @@
 package memlimit
 
 import (
+	"cmp"
 	"math"
 	"runtime/debug"
 	"sync"
 )
 
-// offHeap accounts for the memory of the process that the Go runtime does not know.
-var offHeap struct {
+// process holds what belongs to the whole process: its limits, and the memory that the Go runtime does not know.
+var process struct {
 	sync.Mutex
-	applied  bool // Apply was called, so this package may change the runtime's limit
-	bytes    int64
+	applied      bool    // Apply was called, so this package may change the runtime's limit
+	followsGroup bool    // and GOMEMLIMIT is not set
+	group        int64   // the runtime's limit that was last taken from the control group, or 0
+	heap         int64   // the last result of Heap
+	mounts       []mount // nil until the first read
+
+	offHeap  int64
 	deducted int64 // from the runtime's limit
 }
 
@@ -18,16 +24,18 @@ var offHeap struct {
 // the runtime's soft memory limit accordingly, by at most half, because the runtime would otherwise fill the whole
 // limit with garbage. The result of Heap does not change.
 func AddOffHeap(bytes int64) {
-	offHeap.Lock()
-	defer offHeap.Unlock()
-	offHeap.bytes += bytes
-	if !offHeap.applied {
-		return
+	process.Lock()
+	defer process.Unlock()
+	process.offHeap += bytes
+	if process.applied {
+		setRuntimeLimitLocked(runtimeLimitLocked())
 	}
-	if limit := runtimeLimitLocked(); limit > 0 {
-		offHeap.deducted = min(offHeap.bytes, limit/2)
-		debug.SetMemoryLimit(limit - offHeap.deducted)
-	}
+}
+
+// setRuntimeLimitLocked sets the runtime's soft memory limit, less the memory outside the heap. 0 removes it.
+func setRuntimeLimitLocked(limit int64) {
+	process.deducted = min(process.offHeap, limit/2)
+	debug.SetMemoryLimit(cmp.Or(limit-process.deducted, math.MaxInt64))
 }
 
 // runtimeLimitLocked returns the runtime's soft memory limit before the deduction, or 0 if there is none.
@@ -36,5 +44,5 @@ func runtimeLimitLocked() int64 {
 	if limit == math.MaxInt64 {
 		return 0
 	}
-	return limit + offHeap.deducted
+	return limit + process.deducted
 }

@@ -15,5 +15,5 @@ func threadLimit(root fs.FS) int {
 	files := []string{"pids.max"}
 	_, rest, _ := strings.Cut(read(root, "/proc/self/limits"), "Max processes")
 	soft, _, _ := strings.Cut(strings.TrimSpace(rest), " ")
-	return int(min(lower(parseLimit(soft), controllerLimit(root, "pids", files, files)), math.MaxInt32))
+	return int(min(lower(parseLimit(soft), controllerLimit(root, mountsOf(root, "pids"), "pids", files, files)), math.MaxInt32))
 }

@@ -26,7 +26,7 @@ var shared = map[string]string{
 	"internal/storage/record.decompression":  "limits the memory of the process; it only delays work, and keeps no data",
 	"internal/storage/segment.noOffsets":     "an empty view without capacity, which an append replaces",
 	"internal/storage/segment.noTimes":       "like noOffsets",
-	"internal/support/memlimit.offHeap":      "the runtime's memory limit belongs to the process",
+	"internal/support/memlimit.process":      "the runtime's memory limit belongs to the process",
 	"internal/storage/record.streams":        bufferPool,
 	"internal/storage/record.largeBuffers":   bufferPool,
 	"internal/storage/record.gunzippers":     bufferPool,

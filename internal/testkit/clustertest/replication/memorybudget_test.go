@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -23,6 +25,10 @@ import (
 // withHeapLimit runs a test on three nodes with a heap limit. The test must not be parallel, because the budget for
 // decompression belongs to the process.
 func withHeapLimit(t *testing.T, heap int64, settings string, test func(harness.StoreCluster)) {
+	withChangingHeapLimit(t, func() int64 { return heap }, settings, test)
+}
+
+func withChangingHeapLimit(t *testing.T, heap func() int64, settings string, test func(harness.StoreCluster)) {
 	defer record.SetDecompressionMemory(record.DefaultDecompressionMemory)
 	bubble.Test(t, func(t *testing.T) {
 		c := harness.StoreCluster{TestCluster: new(harness.TestCluster), Store: storetest.New()}
@@ -32,7 +38,7 @@ func withHeapLimit(t *testing.T, heap int64, settings string, test func(harness.
 				return nil, err
 			}
 			return broker.Start(ctx, broker.Options{Config: parsed, Logger: env.Logger, Env: broker.Env{
-				FS: env.FS, Network: env.Network, TierStore: c.Store, Memory: func() int64 { return heap },
+				FS: env.FS, Network: env.Network, TierStore: c.Store, Memory: heap,
 			}})
 		})
 		c.StartWith(harness.ThreeVoters+" "+harness.WithHTTP+" gregor.tier=file:///tier rlmm.config.remote.log.metadata.topic.num.partitions=1 "+settings, 1, 2, 3)
@@ -74,6 +80,61 @@ func TestMemoryPoolsFitInHeapLimit(t *testing.T) {
 }
 
 // One segment has more keys than fit in the offset map.
+// poolLimits returns the limits of a node's pools, by their series.
+func poolLimits(c *harness.TestCluster, node int) map[string]float64 {
+	limits := map[string]float64{}
+	_, text := c.Get(node, "/metrics")
+	for line := range strings.Lines(text) {
+		if strings.HasPrefix(line, "gregor_memory_limit_bytes{") || strings.HasPrefix(line, "gregor_memory_heap_limit_bytes ") {
+			series := strings.Fields(line)[0]
+			limits[series] = c.Metric(node, series)
+		}
+	}
+	return limits
+}
+
+func TestClusterFollowsItsMemoryLimit(t *testing.T) {
+	const small, large = 16 << 20, 512 << 20
+	var ofLarge map[string]float64
+	withHeapLimit(t, large, "", func(c harness.StoreCluster) { ofLarge = poolLimits(c.TestCluster, 1) })
+
+	var heap atomic.Int64
+	heap.Store(small)
+	withChangingHeapLimit(t, heap.Load, "", func(c harness.StoreCluster) {
+		c.CreateTopic("t", 1, 2, 3)
+		c.Produce("t", "a")
+		ofSmall := poolLimits(c.TestCluster, 1)
+		client := c.FastClient()
+		defer client.Close()
+		validate := func() int16 {
+			req := kmsg.NewPtrCreateTopicsRequest()
+			req.ValidateOnly, req.Topics = true, []kmsg.CreateTopicsRequestTopic{{Topic: "wide", NumPartitions: 2000, ReplicationFactor: 3}}
+			resp, err := req.RequestWith(c.Context(), client)
+			c.Must(err)
+			return resp.Topics[0].ErrorCode
+		}
+		// A broker that is fenced or registers anew changes the epochs of its partitions.
+		partition := func() string {
+			resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("t")}}}).RequestWith(c.Context(), client)
+			c.Must(err)
+			p := resp.Topics[0].Partitions[0]
+			return fmt.Sprint(p.Leader, p.LeaderEpoch, p.ISR)
+		}
+		before := partition()
+		resize := func(limit int64, wantCode int16, wantPools map[string]float64) {
+			heap.Store(limit)
+			time.Sleep(15 * time.Second)
+			c.Want("the error of a wide topic", validate(), wantCode)
+			c.Want("the pools", fmt.Sprint(poolLimits(c.TestCluster, 1)), fmt.Sprint(wantPools))
+			c.Want("the partition", partition(), before)
+		}
+		resize(small, kerr.PolicyViolation.Code, ofSmall)
+		resize(large, 0, ofLarge)
+		resize(small, kerr.PolicyViolation.Code, ofSmall)
+		c.Produce("t", "b")
+	})
+}
+
 func TestCompactionFollowsHeapLimit(t *testing.T) {
 	withHeapLimit(t, 16<<20, "log.cleaner.backoff.ms=500 log.cleaner.io.max.bytes.per.second=2000000", func(c harness.StoreCluster) {
 		topic := harness.Assigned("t", 1)
