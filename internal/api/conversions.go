@@ -24,7 +24,7 @@ type conversions struct {
 	sending *memlimit.Budget // the buffers of responses that are converted while they are sent
 }
 
-// DefaultConversionMemory is the default for Server.SetMemory.
+// DefaultConversionMemory is the default for Server.setMemory.
 const DefaultConversionMemory = 64 << 20
 
 func newConversions() *conversions {

@@ -221,9 +221,9 @@ func (s *Server) reserveEncoded(r *Request, w *wire.Response, size int) error {
 	return nil
 }
 
-// SetMemory changes gregor.request.max.memory.bytes, and the memory for records that are converted for old clients. 0 selects
+// setMemory changes gregor.request.max.memory.bytes, and the memory for records that are converted for old clients. 0 selects
 // DefaultRequestMemoryMax or DefaultConversionMemory.
-func (s *Server) SetMemory(oneRequest, conversion int64) {
+func (s *Server) setMemory(oneRequest, conversion int64) {
 	s.requestMemoryMax.Store(cmp.Or(oneRequest, DefaultRequestMemoryMax))
 	s.conversions.setMemory(cmp.Or(conversion, DefaultConversionMemory))
 }

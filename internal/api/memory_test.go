@@ -167,7 +167,7 @@ func TestRequestMemoryIsConfigurable(t *testing.T) {
 	f(keys.Build(target, 500, 0), true)
 	all := &kmsg.OffsetFetchRequest{Version: 2, Group: "g"}
 	f(all, false)
-	n.SetMemory(10_000, 0)
+	n.setMemory(10_000, 0)
 	f(all, true)
 }
 

@@ -98,6 +98,10 @@ type Deps struct {
 
 	Inspector *inspect.Inspector // describes partitions for the console and gregor explain; may be nil
 
+	// FollowMemory calls set with gregor.request.max.memory.bytes and the memory for conversions, now and whenever they
+	// change. If it is nil, the defaults apply.
+	FollowMemory func(set func(oneRequest, conversion int64))
+
 	// TelemetryMemory limits the series that clients push; 0 means no limit.
 	TelemetryMemory int64
 
@@ -193,7 +197,7 @@ type Server struct {
 
 	verificationSetting atomic.Pointer[verificationSetting] // see verificationEnabled
 
-	requestMemoryMax atomic.Int64 // see SetMemory
+	requestMemoryMax atomic.Int64 // see setMemory
 
 	firstBatches dueFirstBatches
 	oldClients   oldClients
@@ -241,7 +245,10 @@ func newServer(d Deps, forControllers bool) *Server {
 	s := &Server{Deps: d, forControllers: forControllers, fetchMaxBytes: d.Config().Int("fetch.max.bytes"), conversions: newConversions()}
 	s.listings = &listingCache{}
 	s.pool, s.widePool = parallel.NewPool(), parallel.NewWidePool()
-	s.SetMemory(0, 0)
+	s.setMemory(0, 0)
+	if d.FollowMemory != nil {
+		d.FollowMemory(s.setMemory)
+	}
 	s.largeMembers.turn = memlimit.NewBudget(1)
 	s.groupListers, s.transactionListers = memlimit.NewBudget(listersMax), memlimit.NewBudget(listersMax)
 	s.consumerProtocol = slices.Contains(d.Config().List("group.coordinator.rebalance.protocols"), "consumer")

@@ -74,7 +74,7 @@ func (b *Broker) newAPI() *api.Server {
 		Controller: b.controller, Quorum: b.quorum, Logs: b.logs, Replicas: b.replicas, Groups: b.coordinators.Groups, Transactions: b.coordinators.Transactions,
 		Peers: b.peers, Markers: b.coordinators.Markers, ProducerIDs: b.coordinators.ProducerIDs, Repair: b.repairer, Contacts: &b.contacts,
 		ShareCoordinator: b.coordinators.ShareCoordinator, Shares: b.coordinators.Shares, Inspector: b.newInspector(), Explainer: b.newExplainer(), RebuildTier: b.tier.Rebuild,
-		Quotas: b.quotas, LookupNetIP: b.env.Network.LookupNetIP,
+		Quotas: b.quotas, LookupNetIP: b.env.Network.LookupNetIP, FollowMemory: b.followMemory,
 		EndOffsets:   b.links.NewEndOffsets("share"),
 		SilentNodes:  b.silentNodes,
 		Registry:     b.registry.Registry(),
@@ -109,7 +109,7 @@ func (b *Broker) newAPI() *api.Server {
 		d.CatchUp = b.member.CatchUp
 	}
 	b.pools.Follow(func() { d.Sessions.SetBytesMax(b.pools.Limits(b.settings.Now()).Sessions) })
-	return b.withMemory(api.New(d))
+	return api.New(d)
 }
 
 // makeQuotas creates the quota manager, which the broker and the controller of this node share.

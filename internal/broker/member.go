@@ -53,12 +53,12 @@ func (b *Broker) joinQuorum(c *config.Broker, own *controller.Controller) metada
 	clusterID := b.logs.ClusterID()
 	m.Join(b.quorum, clusterID)
 	if b.mode.Controller() {
-		m.ServeAPI(c, b.withMemory(api.NewForControllers(api.Deps{
+		m.ServeAPI(c, api.NewForControllers(api.Deps{
 			NodeID: b.NodeID(), ClusterID: clusterID, Mode: b.mode, Config: b.settings.Now, Metadata: b.quorum.Image, Logger: b.logger,
 			Controller: own, Active: rpc.Forwarder{ActiveController: m.Active}, Brokers: own, Partitions: own, Repair: b.repairer, Quorum: b.quorum, Authorizer: b.channels.Authorizer,
-			Quotas: b.quotas, LookupNetIP: b.env.Network.LookupNetIP, Health: b.describeHealth,
+			Quotas: b.quotas, LookupNetIP: b.env.Network.LookupNetIP, FollowMemory: b.followMemory, Health: b.describeHealth,
 			NodeProblems: b.recovery.Agent.NodeProblems, Diagnose: b.diagnostics.Get,
-		})))
+		}))
 	}
 	b.started.OnStop("connection to the controller", m.Active.Channel.Close)
 	return &clusterNode{b, &rpc.ClusterController{Controller: own, Active: m.Active, ClusterID: clusterID, NodeID: b.NodeID(), BrokerEpoch: func() int64 { return b.lifecycle.Epoch() }}}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/api"
 	"github.com/gregor-kafka/gregor/internal/broker/budget"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
@@ -43,12 +42,9 @@ func (b *Broker) announceHeapAlone(ctx context.Context) {
 	_, _ = b.controller.Heartbeat(ctx, controller.Heartbeat{Broker: self.ID, BrokerEpoch: self.Epoch, HeapLimit: heap})
 }
 
-// withMemory makes the limits of a request handler follow the heap limit.
-func (b *Broker) withMemory(s *api.Server) *api.Server {
-	b.pools.Follow(func() {
-		s.SetMemory(b.pools.Limits(b.settings.Now()).OneRequest, budget.ConversionShare.Of(b.pools.Heap()))
-	})
-	return s
+// followMemory implements api.Deps.FollowMemory.
+func (b *Broker) followMemory(set func(oneRequest, conversion int64)) {
+	b.pools.Follow(func() { set(b.pools.Limits(b.settings.Now()).OneRequest, budget.ConversionShare.Of(b.pools.Heap())) })
 }
 
 // configureReadsAndCleaner applies the settings that depend on both the dynamic configs and the heap limit.
