@@ -49,7 +49,7 @@ var kinds = map[string]kind{
 		killedAt: 100_000, step: 100, ask: createACLs,
 		settings: []string{"authorizer.class.name=" + config.StandardAuthorizer, "super.users=User:ANONYMOUS"},
 	},
-	"connections": {killedAt: 2000, step: 1, ask: connect},
+	"connections": {killedAt: 6700, step: 1, ask: connect},
 }
 
 // rolling returns the configs of a topic in which rollSegments rolls, with further keys and values.

@@ -29,12 +29,13 @@ type witness struct {
 
 // startWitness returns after the first round.
 func startWitness(ctx context.Context, addresses []string) (*witness, error) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(addresses...), kgo.ClientID(witnessName), kgo.DefaultProduceTopic(witnessName),
+	running, stop := context.WithCancel(ctx)
+	client, err := kgo.NewClient(kgo.SeedBrokers(addresses...), kgo.WithContext(running), kgo.ClientID(witnessName), kgo.DefaultProduceTopic(witnessName),
 		kgo.ConsumerGroup(witnessName), kgo.ConsumeTopics(witnessName), kgo.DisableAutoCommit(), kgo.MetadataMinAge(250*time.Millisecond))
 	if err != nil {
+		stop()
 		return nil, err
 	}
-	running, stop := context.WithCancel(ctx)
 	w := &witness{client: client, stop: stop}
 	if _, err = kadm.NewClient(client).CreateTopic(ctx, 1, -1, nil, witnessName); err == nil {
 		w.done.Go(func() { w.failure.Store(new(w.run(running))) })
@@ -100,6 +101,6 @@ func (w *witness) longestPause() time.Duration { return time.Duration(w.longest.
 
 func (w *witness) close() {
 	w.stop()
+	w.client.Close() // it fails a write that a dead node has left without a response
 	w.done.Wait()
-	w.client.Close()
 }
