@@ -20,7 +20,7 @@ import (
 
 // A kind is a kind of state, and the way in which clients leave it behind.
 type kind struct {
-	killedAt int64 // the number that killed release 0.6 in 64 MiB
+	killedAt int64 // the number that killed a broker without limits in 64 MiB; for remote segments, that of local ones
 	step     int64 // the number that one call of ask creates
 
 	// ask creates the items from first on. It returns one result for all of them, or one for each.
@@ -46,7 +46,7 @@ var kinds = map[string]kind{
 		configs: rolling("remote.storage.enable", "true", "local.retention.ms", "1000"),
 	},
 	"acls": {
-		killedAt: 100_000, step: 100, ask: createACLs,
+		killedAt: 58_500, step: 100, ask: createACLs,
 		settings: []string{"authorizer.class.name=" + config.StandardAuthorizer, "super.users=User:ANONYMOUS"},
 	},
 	"connections": {killedAt: 6700, step: 1, ask: connect},

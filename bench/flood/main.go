@@ -31,7 +31,7 @@ func main() {
 	flag.StringVar(&o.gregor, "gregor", "gregor", "path of the gregor binary")
 	flag.IntVar(&o.limitMiB, "limit", 64, "each node's memory in MiB")
 	flag.IntVar(&o.nodes, "nodes", 1, "number of nodes")
-	flag.Float64Var(&o.scale, "scale", 10, "how much state to ask for, as a multiple of what killed release 0.6")
+	flag.Float64Var(&o.scale, "scale", 10, "how much state to ask for, as a multiple of what killed a broker without limits")
 	flag.DurationVar(&o.duration, "time", 10*time.Minute, "time limit for the flood of one kind")
 	flag.BoolVar(&o.keep, "keep", false, "keep the nodes' directories and logs")
 	chosen := flag.String("kinds", strings.Join(names, ","), "kinds of state, separated by commas")
