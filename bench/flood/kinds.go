@@ -40,6 +40,7 @@ var kinds = map[string]kind{
 	"groups":       {killedAt: 5000, step: 1, ask: commitOnce},
 	"producers":    {killedAt: 269_000, step: partitions, ask: produceOnce},
 	"transactions": {killedAt: 111_000, step: 1, ask: initTransactions},
+	"shares":       {killedAt: 2000, step: 1, ask: joinShareGroup},
 	"segments":     {killedAt: 58_000, step: partitions, ask: rollSegments, configs: rolling()},
 	"remote": {
 		killedAt: 58_000, step: partitions, ask: rollSegments, settings: []string{"gregor.tier=file://{dir}/tier", "log.retention.check.interval.ms=1000"},
@@ -92,6 +93,31 @@ func initProducer(ctx context.Context, client *kgo.Client, transactionalID *stri
 
 func initTransactions(ctx context.Context, _ *flood, client *kgo.Client, first int64) []error {
 	_, err := initProducer(ctx, client, new(randomName(first)))
+	return []error{err}
+}
+
+// joinShareGroup joins a new share group, fetches once from each partition, and leaves the session open.
+func joinShareGroup(ctx context.Context, f *flood, client *kgo.Client, first int64) []error {
+	group, member := randomName(first), "member"
+	join := kmsg.NewPtrShareGroupHeartbeatRequest()
+	join.GroupID, join.MemberID, join.SubscribedTopicNames = group, member, []string{floodName}
+	joined, err := join.RequestWith(ctx, client)
+	if err == nil {
+		err = kerr.ErrorForCode(joined.ErrorCode)
+	}
+	if err != nil {
+		return []error{err}
+	}
+	topic := kmsg.ShareFetchRequestTopic{TopicID: f.topic.ID}
+	for p := range int32(partitions) {
+		topic.Partitions = append(topic.Partitions, kmsg.ShareFetchRequestTopicPartition{Partition: p})
+	}
+	fetch := kmsg.NewPtrShareFetchRequest()
+	fetch.GroupID, fetch.MemberID, fetch.Topics, fetch.MaxRecords = &group, &member, []kmsg.ShareFetchRequestTopic{topic}, 1
+	resp, err := fetch.RequestWith(ctx, client.Broker(int(f.topic.Partitions[0].Leader)))
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
 	return []error{err}
 }
 

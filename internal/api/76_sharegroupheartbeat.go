@@ -23,6 +23,9 @@ func (s *Server) shareGroupHeartbeat(ctx context.Context, r *Request, req *kmsg.
 	case slices.ContainsFunc(req.SubscribedTopicNames, func(name string) bool { return !s.authorize(r, acl.Describe, acl.Topic, name) }):
 		h.Err = errTopicDenied
 	default:
+		if req.MemberEpoch == 0 {
+			s.Shares.NoteJoin(creatorOf(r), req.SubscribedTopicNames)
+		}
 		h = s.Groups.ShareHeartbeat(ctx, &group.ShareHeartbeatRequest{
 			Group: req.GroupID, MemberID: req.MemberID, Epoch: req.MemberEpoch, Rack: req.RackID,
 			ClientID: r.ClientID, ClientHost: clientHost(r), Topics: req.SubscribedTopicNames,

@@ -112,6 +112,7 @@ func (q *shareWork) openFetch(conn context.Context) (*share.Session, error) {
 		return nil, errcode.New(kerr.InvalidRequest, "the request that opens a share session cannot acknowledge records")
 	}
 	member := share.Member{ID: string(q.member), ClientID: strings.Clone(q.r.ClientID[:min(len(q.r.ClientID), shareClientIDMax)]), ClientHost: clientHost(q.r)}
+	member.Principal = q.r.Caller.Principal
 	return q.s.Shares.Open(conn, string(q.group), member, q.ids)
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -36,6 +37,7 @@ func (cs *Set) makeShareStates(c *config.Broker) {
 		PruneInterval:        c.Milliseconds("share.coordinator.state.topic.prune.interval.ms"),
 		ColdSnapshotInterval: c.Milliseconds("share.coordinator.cold.partition.snapshot.interval.ms"),
 		Logger:               cs.opts.Logger,
+		Memory:               cs.opts.Pools.State.Account(statebudget.ShareState),
 	})
 	cs.ShareStates = rpc.NewShareStates(rpc.ShareStatesOptions{
 		NodeID: cs.opts.NodeID, Local: cs.ShareCoordinator, Remote: cs.opts.Peers, Metadata: cs.opts.Quorum.Image, Changed: cs.opts.Peers.Changed,
@@ -79,6 +81,7 @@ func (cs *Set) makeShares(c *config.Broker) {
 	cs.Shares = share.NewManager(share.Options{
 		Source: cs.shareSource, States: cs.ShareStates, DeadLetters: cs.DeadLetters, Metadata: cs.opts.Quorum.Image, Now: cs.opts.Env.Now, Logger: cs.opts.Logger,
 		Repairs:     &cs.ShareStates.RepairLog,
+		Memory:      cs.opts.Pools.State.Account(statebudget.ShareState),
 		MaxSessions: c.Int("group.share.max.share.sessions"),
 		Settings: func(img *metadata.Image, group string) share.Settings {
 			return cs.opts.Settings.Now().ShareDelivery(img.Configs(metadata.ConfigResource{Type: metadata.ResourceGroup, Name: group}))

@@ -46,11 +46,20 @@ func State(ledger *statebudget.Ledger) (list []problem.Problem) {
 		if a.Kind() == statebudget.Partitions || !a.Short() { // Memory warns of partitions
 			continue
 		}
-		cause := fmt.Sprintf("%s take %s of memory, and new ones are refused at %s", a.Kind(), human.Bytes(a.Used()), human.Bytes(a.Limit()))
+		atLimit := "new ones are refused"
+		remedy := "make the application reuse them, delete those that are not needed, or raise the node's memory limit"
+		switch a.Kind() {
+		case statebudget.Segments, statebudget.RemoteSegments:
+			atLimit = "logs postpone the rolls of small segments"
+			remedy = "raise segment.ms and segment.bytes of the topics with most segments, lower their retention, or raise the node's memory limit"
+		case statebudget.TransactionalIDs:
+			remedy = "make the application reuse them, and lower transactional.id.expiration.ms or raise the node's memory limit"
+		}
+		cause := fmt.Sprintf("%s take %s of memory, and %s at %s", a.Kind(), human.Bytes(a.Used()), atLimit, human.Bytes(a.Limit()))
 		if by, share := a.MainCreator(); share >= mainShareMin {
 			cause += fmt.Sprintf("; at least %.0f%% of the new ones are from %s", math.Floor(100*share), by)
 		}
-		list = append(list, problem.MemoryShort.New(cause, "make the application reuse them, delete those that are not needed, or raise the node's memory limit"))
+		list = append(list, problem.MemoryShort.New(cause, remedy))
 	}
 	return list
 }

@@ -68,6 +68,7 @@ type shared struct {
 	topicCreated   atomic.Int64                 // offset of the latest metadata that created a topic
 	recentTopics   atomic.Pointer[recentTopics] // nil before the first metadata
 	resolvers      chan struct{}                // semaphore: one token per group whose patterns are being resolved
+	shareWorkers   atomic.Int32                 // the goroutines of callShareStates
 	markers        pendingMarkers
 	outages        outages
 	idleMemory     idleMemory

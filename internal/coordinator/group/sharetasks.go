@@ -27,6 +27,8 @@ const (
 	// shareCallsMax limits the concurrent calls of one operation to the share coordinator. Concurrent calls share
 	// requests and appends.
 	shareCallsMax = 256
+	// shareWorkersMax limits the goroutines of all operations together, but each operation has at least one.
+	shareWorkersMax = 512
 	// shareCallsTimeout limits all calls of one operation together. It is below the request timeout of clients.
 	shareCallsTimeout = 25 * time.Second
 )
@@ -38,8 +40,13 @@ func (o *shared) callShareStates(ctx context.Context, n int, call func(ctx conte
 	errs := make([]error, n)
 	var next atomic.Int64
 	var wg sync.WaitGroup
-	for range min(n, shareCallsMax) {
+	for worker := range min(n, shareCallsMax) {
+		if worker > 0 && o.shareWorkers.Load() >= shareWorkersMax {
+			break
+		}
+		o.shareWorkers.Add(1)
 		wg.Go(func() {
+			defer o.shareWorkers.Add(-1)
 			for i := int(next.Add(1)) - 1; i < n; i = int(next.Add(1)) - 1 {
 				errs[i] = sharestate.ErrCoordinatorNotAvailable
 				if o.ShareStates == nil || ctx.Err() != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/support/metrics"
 	"github.com/gregor-kafka/gregor/internal/support/purgatory"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/tier/reader"
@@ -47,7 +48,7 @@ type States interface {
 	Summary(ctx context.Context, k sharestate.Key) (sharestate.State, error)
 }
 
-// Options configure a Manager. Only DeadLetters and Repairs may be nil.
+// Options configure a Manager. Only DeadLetters, Repairs and Memory may be nil.
 type Options struct {
 	Source      func(ID) (Source, error) // finds a hosted partition, or returns the error for clients
 	States      States
@@ -58,6 +59,7 @@ type Options struct {
 	MaxSessions int                                              // group.share.max.share.sessions
 	Now         func() time.Time
 	Logger      *slog.Logger
+	Memory      *statebudget.Account
 }
 
 // Settings are the configs of a share group that apply to its partitions.
@@ -78,6 +80,7 @@ type Manager struct {
 	stats       Stats
 	waiting     metrics.Gauge // fetches
 	nextWarning atomic.Int64  // see logFailure
+	counted     atomic.Int64  // its part of Options.Memory
 	running     sync.WaitGroup
 	unchecked   uncheckedLetters
 
@@ -103,6 +106,7 @@ type group struct {
 	// Guarded by Manager.mu.
 	sessions   map[string]*Session // by member ID
 	partitions map[ID]*partition
+	reserved   map[ID]bool // the share partitions that are counted; nil without sessions
 }
 
 type cachedSettings struct {
@@ -129,8 +133,8 @@ func (m *Manager) Close() {
 		for _, s := range g.sessions {
 			m.remove(s)
 		}
+		m.removeGroup(g)
 	}
-	clear(m.groups)
 	partitions := slices.Collect(maps.Values(m.partitions))
 	m.mu.Unlock()
 	for _, p := range partitions {
@@ -183,6 +187,7 @@ func (s *Session) load(id ID) (*partition, error) {
 	case previous != nil && previous.isUsable():
 		return previous, nil
 	}
+	g.reserve(id) // the replica may have come to this broker after the session listed it
 	p := newPartition(g, key, source, epoch)
 	m.partitions[key], g.partitions[id] = p, p
 	m.running.Go(func() { p.run(previous) })

@@ -57,6 +57,8 @@ type partition struct {
 	writing    bool
 	sentStart  int64 // the highest start offset that may be stored; a failed write may have been
 
+	counted int64 // see countWindow
+
 	sending       bool   // dead letters are being written
 	lettersBefore uint64 // the letters are due whose state was part of an earlier write than this one
 	stuck         bool   // the last attempt to write them has failed
@@ -110,6 +112,7 @@ func (p *partition) run(previous *partition) {
 		p.pending.finish(p.err())
 		p.pending = nil
 	}
+	p.m.count(-p.counted)
 	mayHaveLetters := !p.loaded || p.window.hasLetters()
 	p.mu.Unlock()
 	p.busy.Wait()
@@ -327,6 +330,7 @@ func (p *partition) wakeNext() {
 
 // publish makes a change of the window visible to fetches. It requires mu.
 func (p *partition) publish() {
+	p.countWindow()
 	p.next.Store(p.window.next(p.settings.Load()))
 	p.wakeNext()
 }

@@ -73,28 +73,36 @@ func (m *Manager) Open(conn context.Context, groupID string, member Member, part
 	}
 	s.entries.Store(new([]*entry))
 	s.update(added, nil)
+	hosted := m.hosted(added)
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	g := m.groups[groupID]
 	if g == nil {
-		g = &group{m: m, id: groupID, sessions: map[string]*Session{}, partitions: map[ID]*partition{}}
+		g = &group{m: m, id: groupID, sessions: map[string]*Session{}, partitions: map[ID]*partition{}, reserved: map[ID]bool{}}
 	}
 	old, freed := g.sessions[member.ID], 0
+	bytes := s.bytes(groupID, len(added))
+	growth := bytes
 	switch {
 	case m.closed:
 		return nil, ErrSessionNotFound
 	case old != nil:
 		freed = old.size
+		growth -= old.bytes(groupID, old.size)
 	case int(m.sessions.Load()) >= m.o.MaxSessions:
 		return nil, fmt.Errorf("%w: the broker has %d (group.share.max.share.sessions)", ErrSessionLimit, m.sessions.Load())
 	}
 	if err := m.checkRoom(len(added) - freed); err != nil {
 		return nil, err
 	}
+	if err := m.admit(g, s.member, growth, hosted); err != nil {
+		return nil, err
+	}
 	if old != nil {
 		m.remove(old)
 	}
+	m.count(bytes)
 	s.group, s.size = g, len(added)
 	m.groups[groupID], g.sessions[member.ID] = g, s
 	m.sessions.Add(1)
@@ -125,6 +133,7 @@ func (m *Manager) remove(s *Session) {
 	m.byMember.Delete(memberKey{s.group.id, s.member.ID})
 	m.sessions.Add(-1)
 	m.sessionPartitions -= s.size
+	m.count(-s.bytes(s.group.id, s.size))
 }
 
 // Resume returns a member's session, advances its epoch, and adds and removes partitions. With FinalEpoch it changes
@@ -148,9 +157,9 @@ func (m *Manager) Resume(groupID, member []byte, epoch int32, add, forget []ID) 
 	}
 	added, err := s.additions(m, add)
 	if err == nil && len(added)+len(forget) > 0 {
-		if err = s.resize(len(s.index) + len(added)); err == nil {
+		if err = s.resize(len(s.index)+len(added), m.hosted(added)); err == nil {
 			s.update(added, forget)
-			err = s.resize(len(s.index))
+			err = s.resize(len(s.index), nil)
 		}
 	}
 	if err != nil {
@@ -178,8 +187,8 @@ func (s *Session) additions(m *Manager, partitions []ID) (added []*entry, _ erro
 	return added, nil
 }
 
-// resize counts the session with n partitions.
-func (s *Session) resize(n int) error {
+// resize counts the session with n partitions, and reserves the share partitions in hosted.
+func (s *Session) resize(n int, hosted []ID) error {
 	m := s.group.m
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -189,6 +198,11 @@ func (s *Session) resize(n int) error {
 	if err := m.checkRoom(n - s.size); err != nil {
 		return err
 	}
+	growth := int64(sessionPartitionBytes * (n - s.size))
+	if err := m.admit(s.group, s.member, growth, hosted); err != nil {
+		return err
+	}
+	m.count(growth)
 	m.sessionPartitions, s.size = m.sessionPartitions+n-s.size, n
 	return nil
 }
@@ -235,7 +249,7 @@ func (s *Session) Close() bool {
 	m.remove(s)
 	partitions = nil
 	if len(g.sessions) == 0 {
-		delete(m.groups, g.id)
+		m.removeGroup(g)
 		for _, p := range g.partitions {
 			p.retired.Store(true) // before a new session can find it
 			partitions = append(partitions, p)

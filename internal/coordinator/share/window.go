@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/sharestate"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 const (
@@ -26,6 +27,7 @@ func isTerminal(s sharestate.RecordState) bool { return s == acknowledged || s =
 // A Member is a member of a share group, as its session describes it.
 type Member struct {
 	ID, ClientID, ClientHost string
+	Principal                security.Principal
 }
 
 // A Range is a range of offsets, including First and Last, that have the same delivery count.
@@ -83,6 +85,7 @@ type window struct {
 	start, end int64  // the spans cover the offsets from start up to, but not including, end
 	spans      []span // in order; the first one is not terminal
 	scratch    []span
+	crowded    bool // the memory is too full for more spans, so there is no room for new records
 
 	write       uint64 // the number of the next write, from 1
 	storedStart int64  // the start offset of the last successful write
@@ -190,6 +193,9 @@ func (w *window) editAll(change func(s *span)) {
 // A dead letter holds the start offset until its topic accepts it, which can take days. Meanwhile a finished span counts as one
 // offset, so delivery continues, and the limit still applies to the spans in memory and to the batches in the stored state.
 func (w *window) room(s *Settings) int64 {
+	if w.crowded {
+		return 0
+	}
 	used := w.end - w.start
 	if len(w.spans) > 0 && w.spans[0].state == archiving {
 		for i := range w.spans {

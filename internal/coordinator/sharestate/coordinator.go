@@ -12,11 +12,12 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/metrics"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
-// Options configure a Coordinator. All fields are required.
+// Options configure a Coordinator. All fields except Memory are required.
 type Options struct {
 	Log        coordinator.Log // the partitions of __share_group_state
 	Partitions func() int32    // its partition count; 0 while the topic does not exist
@@ -31,10 +32,12 @@ type Options struct {
 	PruneInterval        time.Duration // share.coordinator.state.topic.prune.interval.ms
 	ColdSnapshotInterval time.Duration // share.coordinator.cold.partition.snapshot.interval.ms
 	Logger               *slog.Logger
+
+	Memory *statebudget.Account // limits the share partitions
 }
 
 // A Coordinator is this broker's part of the share coordinator. All methods may be called concurrently. Requests fail
-// with the errors of this package and of package coordinator, or with an AppendError.
+// with the errors of this package and of package coordinator, with an AppendError, or with statebudget.ErrFull.
 type Coordinator struct {
 	WriteTimes metrics.Histogram // of each Write, until it is committed or has failed
 
@@ -46,7 +49,7 @@ type Coordinator struct {
 func New(o Options) *Coordinator {
 	c := &Coordinator{o: o}
 	c.runtime = coordinator.New(coordinator.Options[*shard]{
-		Topic: topic.ShareGroupState, Log: o.Log, MaxBatch: o.MaxBatch, Codec: o.Codec, Logger: o.Logger,
+		Topic: topic.ShareGroupState, Log: o.Log, MaxBatch: o.MaxBatch, Codec: o.Codec, Logger: o.Logger, Memory: o.Memory,
 		New: func(partition int32) *shard {
 			return &shard{c: c, partition: partition, entries: map[Key]*entry{}, lastOffset: -1}
 		},

@@ -19,7 +19,8 @@ type shard struct {
 	partition int32
 	// entries includes the changes whose writes are in flight. lastOffset and entry.snapshotOffset reflect only
 	// committed records.
-	entries map[Key]*entry
+	entries     map[Key]*entry
+	entriesPeak int // the most entries that this map has had
 
 	lastOffset int64 // of the last committed record; -1 if there is none
 	replayed   int   // records that were loaded
@@ -36,6 +37,7 @@ type entry struct {
 	// no snapshot of the entry, it is the offset of the first update.
 	snapshotOffset int64  // of the latest committed snapshot
 	updateKey      []byte // encoded on first use
+	counted        int64  // its memory; 0 unless it is in shard.entries
 
 	uncommitted *uncommitted // nil unless a write is in flight
 }
@@ -91,7 +93,7 @@ func (s *shard) Replay(r coordinator.Replayed) error {
 	}
 	if r.Value == nil {
 		if recordType == typeSnapshot {
-			delete(s.entries, k)
+			s.remove(k)
 		}
 		return nil
 	}
@@ -103,7 +105,6 @@ func (s *shard) Replay(r coordinator.Replayed) error {
 	if e == nil {
 		e = &entry{snapshotOffset: r.Offset}
 		e.StartOffset, e.snapshotEpoch = -1, v.snapshotEpoch
-		s.entries[k] = e
 	}
 	if recordType == typeSnapshot {
 		e.setSnapshot(v)
@@ -111,14 +112,19 @@ func (s *shard) Replay(r coordinator.Replayed) error {
 	} else {
 		e.addUpdate(&v)
 	}
+	s.put(k, e)
 	return nil
 }
 
 // EndTransaction does nothing, because __share_group_state has no transactional records.
 func (s *shard) EndTransaction(int64, bool) {}
 
-// Stop does nothing, because requests wait only for their writes, which the runtime completes.
-func (s *shard) Stop(error) {}
+// Stop gives back the shard's memory. Requests wait only for their writes, which the runtime completes.
+func (s *shard) Stop(error) {
+	for _, e := range s.entries {
+		s.count(e, 0)
+	}
+}
 
 // serve runs one request. It calls done once the request's record and all earlier ones are committed.
 func (s *shard) serve(step *coordinator.Step, r *Request, done func(Result)) {
@@ -154,6 +160,8 @@ func (s *shard) check(r *Request, e *entry) error {
 		return ErrFencedStateEpoch
 	case !r.Key.ExistsIn(s.c.o.Metadata()):
 		return ErrUnknownTopicOrPartition
+	case r.Op == Initialize && e == nil:
+		return s.admit(r.Key)
 	}
 	return nil
 }
@@ -218,7 +226,12 @@ func (s *shard) update(step *coordinator.Step, k Key, e *entry, change State) (c
 	}
 	before := e.revocable
 	e.addUpdate(&v)
-	return e.track(before.summary(), coordinator.Write{Records: records, Undo: func() { e.revocable = before }}), nil
+	s.put(k, e)
+	undo := func() {
+		e.revocable = before
+		s.put(k, e)
+	}
+	return e.track(before.summary(), coordinator.Write{Records: records, Undo: undo}), nil
 }
 
 // snapshot replaces the state of a share partition with v, and returns the write. e is nil for a new share partition.
@@ -237,13 +250,15 @@ func (s *shard) snapshot(k Key, e *entry, v value) (coordinator.Write, error) {
 	}
 	before := e.revocable
 	e.setSnapshot(v)
-	s.entries[k] = e
+	s.put(k, e)
 	return e.track(summary, coordinator.Write{
 		Records: records,
 		Undo: func() {
 			e.revocable = before
 			if isNew {
-				delete(s.entries, k)
+				s.remove(k)
+			} else {
+				s.put(k, e)
 			}
 		},
 		Done: func(step *coordinator.Step, offset int64, _ error) {
@@ -255,12 +270,12 @@ func (s *shard) snapshot(k Key, e *entry, v value) (coordinator.Write, error) {
 
 // tombstone removes a share partition, and returns the write.
 func (s *shard) tombstone(k Key, e *entry) coordinator.Write {
-	delete(s.entries, k)
+	s.remove(k)
 	s.deletions++
 	return coordinator.Write{
 		Records: []coordinator.Record{{Key: encodeKey(typeSnapshot, k)}},
 		Undo: func() {
-			s.entries[k] = e
+			s.put(k, e)
 			s.deletions--
 		},
 		Done: func(step *coordinator.Step, _ int64, _ error) {

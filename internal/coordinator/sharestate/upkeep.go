@@ -84,14 +84,14 @@ func (s *shard) keysOf(selected func(topicID uuid.UUID) bool) (keys []Key) {
 // drop deletes the state of the selected topics, which no longer exist.
 func (s *shard) drop(step *coordinator.Step, selected func(topicID uuid.UUID) bool) {
 	now := step.Now
-	for _, k := range s.keysOf(selected) {
+	inPortions(step, s.keysOf(selected), func(step *coordinator.Step, k Key) {
 		schedule(&s.coldAt, now, s.c.o.ColdSnapshotInterval)
 		s.write(step, s.tombstone(k, s.entries[k]), func(err error) {
 			if err != nil {
 				schedule(&s.dropAt, now, staleGrace)
 			}
 		})
-	}
+	})
 }
 
 // snapshotCold writes a new snapshot of each share partition whose latest one is old, because that snapshot prevents
@@ -99,25 +99,28 @@ func (s *shard) drop(step *coordinator.Step, selected func(topicID uuid.UUID) bo
 func (s *shard) snapshotCold(step *coordinator.Step) {
 	now := step.Now
 	again := func() { schedule(&s.coldAt, now, s.c.o.ColdSnapshotInterval) }
-	for _, k := range s.keysOf(func(uuid.UUID) bool { return true }) {
+	inPortions(step, s.keysOf(func(uuid.UUID) bool { return true }), func(step *coordinator.Step, k Key) {
 		e := s.entries[k]
+		if e == nil { // drop has deleted it in the same tick
+			return
+		}
 		if age := step.NowMs() - e.writtenMs; age >= 0 && age < s.c.o.ColdSnapshotInterval.Milliseconds() {
 			again()
-			continue
+			return
 		}
 		v := e.value
 		v.Batches, v.writtenMs = combine(e.Batches, e.StartOffset), step.NowMs()
 		w, err := s.snapshot(k, e, v)
 		if err != nil {
 			s.c.o.Logger.Warn("cannot write a snapshot of a share partition, so __share_group_state is not pruned", "key", k, "err", err)
-			continue
+			return
 		}
 		s.write(step, w, func(err error) {
 			if err != nil {
 				again()
 			}
 		})
-	}
+	})
 }
 
 // prune deletes the records before the oldest snapshot that is still needed.

@@ -75,6 +75,7 @@ func New(o Options) *Coordinator {
 		New:      c.newShard,
 		MaxBatch: o.MaxBatch,
 		Logger:   o.Logger,
+		Memory:   o.Memory,
 	})
 	return c
 }

@@ -20,13 +20,8 @@ const (
 	markingBytes   = 8 << 10 // the goroutine that writes the markers of a prepared transaction
 )
 
-const (
-	// freePartitions is how many partitions a transaction can always have.
-	freePartitions = 4
-	// partitionsDivisor is the part of the limit that the partitions of all transactions can always take, so that a flood
-	// of IDs does not stop the transactions of existing producers.
-	partitionsDivisor = 4
-)
+// freePartitions is how many partitions a transaction can always have.
+const freePartitions = 4
 
 // memory is the part of the account that all shards of a coordinator share.
 type memory struct {
@@ -61,7 +56,8 @@ func (m *memory) admitPartitions(x, next Transaction, by statebudget.Creator) er
 		return nil
 	}
 	added := partitionBytes * int64(len(next.Partitions)-len(x.Partitions))
-	if added == 0 || m.partitions.Load()+added <= m.account.Limit()/partitionsDivisor {
+	// Partitions have the headroom for themselves, so that a flood of IDs does not stop existing producers.
+	if added == 0 || m.partitions.Load()+added <= m.account.Headroom() {
 		return nil
 	}
 	return m.account.Admit(added, by)
@@ -80,13 +76,15 @@ func (s *shard) count(old, next footprint) {
 // remember adds the entry of a new ID.
 func (s *shard) remember(e *entry) {
 	s.ids[e.ID] = e
+	s.count(footprint{}, e.footprint())
 	s.idsPeak = max(s.idsPeak, len(s.ids))
 }
 
 // forget removes an ID. It copies a map that has become mostly empty, because maps do not shrink.
-func (s *shard) forget(id string) {
+func (s *shard) forget(e *entry) {
 	const smallMap = 64
-	delete(s.ids, id)
+	delete(s.ids, e.ID)
+	s.count(e.footprint(), footprint{})
 	if s.idsPeak <= smallMap || len(s.ids) > s.idsPeak/4 {
 		return
 	}

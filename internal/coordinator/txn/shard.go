@@ -26,7 +26,7 @@ type shard struct {
 	timers coordinator.Timers[string]
 
 	memory  *memory
-	counted footprint  // Invariant: from Loaded to Stop, it is the sum of the entries in ids.
+	counted footprint  // Invariant: until Stop, it is the sum of the entries in ids.
 	idsPeak int        // the most entries that the map ids has had
 	names   topicNames // nil once the shard has loaded
 
@@ -86,9 +86,11 @@ func (s *shard) Replay(r coordinator.Replayed) error {
 	switch e := s.ids[x.ID]; {
 	case err != nil:
 		return err
+	case x.State == Dead && e == nil:
 	case x.State == Dead:
-		s.forget(x.ID)
+		s.forget(e)
 	case e != nil:
+		s.count(e.footprint(), x.footprint())
 		x.ID = e.ID // the map's key stays the only copy
 		e.Transaction = x
 	default:
@@ -108,11 +110,11 @@ func (s *shard) EndTransaction(int64, bool) {}
 // Loaded resumes the prepared transactions, and starts the timers of all others.
 func (s *shard) Loaded(step *coordinator.Step) {
 	s.names = nil
+	if s.o.Frozen {
+		return
+	}
 	for _, e := range s.ids {
-		s.count(footprint{}, e.footprint())
-		if !s.o.Frozen {
-			s.schedule(step, e, s.o.OverdueDelay)
-		}
+		s.schedule(step, e, s.o.OverdueDelay)
 	}
 }
 
@@ -289,7 +291,6 @@ func (s *shard) writeAll(step *coordinator.Step, e *entry, states []Transaction,
 	}
 	if e.State == Dead { // a new ID is added now, so that further requests find its write in flight
 		s.remember(e)
-		s.count(footprint{}, e.footprint())
 	}
 	e.writing = true
 	s.timers.Cancel(e.ID) // Tick would start a second write
@@ -350,8 +351,7 @@ func (s *shard) schedule(step *coordinator.Step, e *entry, overdueDelay time.Dur
 	var due time.Time
 	switch {
 	case e.State == Dead: // the ID has expired, or its first write has failed
-		s.forget(e.ID)
-		s.count(e.footprint(), footprint{})
+		s.forget(e)
 		return
 	case e.markersWritten:
 		// Only the write that completes the transaction has failed. It is overdue, and Tick repeats it.

@@ -219,6 +219,10 @@ func OfTxn(err error, knowsFenced bool) int16 {
 
 // OfShareState returns the error code for an error of the share coordinator.
 func OfShareState(err error) int16 {
+	if errors.Is(err, statebudget.ErrFull) {
+		// After a retriable code, each share partition would keep a call open. The group coordinator backs off instead.
+		return kerr.UnknownServerError.Code
+	}
 	if _, failed := errors.AsType[*sharestate.AppendError](err); failed {
 		_, k := kafkaErrors(err)
 		return k.Code
