@@ -40,7 +40,7 @@ var kinds = map[string]kind{
 	"groups":       {killedAt: 5000, step: 1, ask: commitOnce},
 	"producers":    {killedAt: 269_000, step: partitions, ask: produceOnce},
 	"transactions": {killedAt: 111_000, step: 1, ask: initTransactions},
-	"shares":       {killedAt: 2000, step: 1, ask: joinShareGroup},
+	"shares":       {killedAt: 2000, step: 1, ask: joinShareGroup}, // an estimate from the size of the stored state
 	"segments":     {killedAt: 58_000, step: partitions, ask: rollSegments, configs: rolling()},
 	"remote": {
 		killedAt: 58_000, step: partitions, ask: rollSegments, settings: []string{"gregor.tier=file://{dir}/tier", "log.retention.check.interval.ms=1000"},
