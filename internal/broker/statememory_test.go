@@ -89,6 +89,8 @@ func TestThrowawayShareGroupsAreLimited(t *testing.T) {
 
 		account.Add(-100 << 10)
 		time.Sleep(5 * time.Second)
+		isAssigned(count) // a heartbeat starts the retry, but does not wait for it
+		time.Sleep(5 * time.Second)
 		if !isAssigned(count) {
 			t.Error("the rejected group gets no partitions although there is room")
 		}
