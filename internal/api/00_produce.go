@@ -383,6 +383,7 @@ func (p *produceWork) append(t *produceTopic, i int32, field []byte, first bool)
 	}
 	to = appendedTo{partition, partition.Tenure(), partition.Replaceable()}
 	o := replica.AppendOptions{Origin: record.Client, AllInSync: p.acks == -1, LeaderEpoch: replica.NoEpoch, Guard: a.guard}
+	o.Creator = creatorOf(p.r)
 	o.SyncLater = p.acks != 0
 	o.FirstBatchDue = p.isFirstBatchDue(t, partition, set)
 	info, err = AppendValidated(p.ctx, p.s.Registry, partition, set, o)

@@ -10,6 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -21,7 +22,7 @@ func (s *Server) txnOffsetCommit(ctx context.Context, r *Request, req *kmsg.TxnO
 	var plain kmsg.OffsetCommitResponse
 	prepareCommit(s.Metadata(), asOffsetCommit(req), c, &plain)
 	if len(c.Offsets) > 0 {
-		errs, err := s.commitInTransaction(ctx, req, c)
+		errs, err := s.commitInTransaction(ctx, req, c, creatorOf(r))
 		finishCommit(c, &plain, errs, err)
 	}
 	resp := kmsg.NewPtrTxnOffsetCommitResponse()
@@ -57,7 +58,12 @@ func asOffsetCommit(req *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitRequest 
 	return plain
 }
 
-func (s *Server) commitInTransaction(ctx context.Context, req *kmsg.TxnOffsetCommitRequest, c *group.CommitRequest) ([]error, error) {
+func (s *Server) commitInTransaction(
+	ctx context.Context,
+	req *kmsg.TxnOffsetCommitRequest,
+	c *group.CommitRequest,
+	by statebudget.Creator,
+) ([]error, error) {
 	p, err := shardOf(s.Metadata(), topic.ConsumerOffsets, req.Group)
 	if err != nil {
 		return nil, err
@@ -67,6 +73,7 @@ func (s *Server) commitInTransaction(ctx context.Context, req *kmsg.TxnOffsetCom
 		return nil, kerr.NotCoordinator
 	}
 	v := verification{id: req.TransactionalID, adds: req.Version >= 5, knowsAbortable: req.Version >= 4, retriable: kerr.CoordinatorLoadInProgress}
+	v.creator = by
 	producer := record.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}
 	s.addToVerification(&v, partition, producer)
 	s.verify(ctx, &v)

@@ -18,6 +18,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -29,6 +30,7 @@ type verification struct {
 	adds           bool  // the leader adds the partitions (transaction version 2), instead of the producer
 	knowsAbortable bool  // the client knows TRANSACTION_ABORTABLE
 	retriable      error // the error that makes the client retry
+	creator        statebudget.Creator
 
 	expected int // an estimate of the number of partitions
 
@@ -75,7 +77,7 @@ func (s *Server) addToVerification(v *verification, partition *replica.Partition
 	case p.ID < 0 || producer != v.producer:
 		a.err = errNotOneProducer
 	case v.adds || s.verificationEnabled():
-		if a.guard, a.err = partition.Guard(p, v.adds); a.err == nil && a.guard.Needed() {
+		if a.guard, a.err = partition.Guard(p, v.adds, v.creator); a.err == nil && a.guard.Needed() {
 			v.unverified = append(v.unverified, partition.ID())
 		}
 	}
@@ -194,6 +196,7 @@ var errUnverified = errcode.New(kerr.NotEnoughReplicas, "the transaction coordin
 func (p *produceWork) verify(ctx context.Context, body []byte, w *wire.Response) error {
 	d := wire.NewDecoder(body)
 	v := verification{id: string(d.String(p.flexible)), adds: p.version >= 12, knowsAbortable: p.version >= 11, retriable: errUnverified}
+	v.creator = creatorOf(p.r)
 	d.Int16()
 	d.Int32()
 	for range d.ArrayLen(p.flexible, 2) {

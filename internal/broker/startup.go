@@ -22,6 +22,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
+	"github.com/gregor-kafka/gregor/internal/storage/producer"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/web"
@@ -85,6 +87,7 @@ func (b *Broker) openLogDirs(ctx context.Context, c *config.Broker) error {
 	lc.Now, lc.OnDirFailure = b.env.Now, b.dirFailed
 	lc.State = b.pools.State
 	lc.JournalMemory = b.pools.Journals()
+	lc.Producers = producer.NewPool(b.pools.State.Account(statebudget.Producers), b.logger)
 	lc.ReplaceLog = func(p topic.Partition, open func() (*commitlog.Log, error)) error {
 		return b.replicas.ReplaceLog(p, open)
 	}

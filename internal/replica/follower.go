@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
@@ -146,7 +147,7 @@ func (p *Partition) applyResponse(f *fetchState, a *ResponsePartition) error {
 			err = p.forgetCopiedProducers(log, lastEpoch(a.Records))
 		}
 		if err == nil {
-			err = p.appendFetched(log, a.Records, f.LeaderEpoch, log.AppendAsFollower)
+			err = p.appendFetched(log, a.Records, f.LeaderEpoch, p.followerAppender(log, a.HighWatermark))
 		}
 		if err == nil && a.CorruptEnd > 0 {
 			// If a power loss tore the batch after the skipped offsets, it would count as a lost record in elections.
@@ -208,6 +209,17 @@ func (p *Partition) appendFetched(log *commitlog.Log, records []byte, maxEpoch i
 			return err
 		}
 		records = records[n:]
+	}
+}
+
+// followerAppender returns the appender for a response with the leader's high watermark.
+func (p *Partition) followerAppender(log *commitlog.Log, highWatermark int64) appender {
+	committed := highWatermark
+	if p.topic.mirror.Load().ReadOnly() { // all batches were committed in another cluster
+		committed = math.MaxInt64
+	}
+	return func(set []byte, maxEpoch int32) (commitlog.AppendInfo, error) {
+		return log.AppendCopies(set, maxEpoch, committed)
 	}
 }
 

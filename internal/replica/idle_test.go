@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/purgatory"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 )
@@ -138,7 +139,7 @@ func TestSessionPartitionBytes(t *testing.T) {
 func TestTruncationKeepsATransactionUnstable(t *testing.T) {
 	b, p, _ := led(t, testNode, 2)
 	coordinator := AppendOptions{Origin: record.Coordinator, LeaderEpoch: NoEpoch}
-	coordinator.Guard, _ = p.Guard(record.Producer{ID: 7}, false)
+	coordinator.Guard, _ = p.Guard(record.Producer{ID: 7}, false, statebudget.Creator{})
 	for _, batch := range [][]byte{producerSet(t, true, 0, "a"), record.EndTxnMarker(record.EndTxn{ProducerID: 7})} {
 		_, err := p.Append(batch, coordinator)
 		wantError(t, err, nil)

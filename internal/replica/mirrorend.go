@@ -161,7 +161,7 @@ func (p *Partition) followersBeyond(s *PartitionState, end int64, forget bool) (
 
 // openTransactions lists the transactions that have no marker yet.
 func openTransactions(log *commitlog.Log) (list []mirroring.Transaction) {
-	for _, p := range producersInTransaction(log) {
+	for _, p := range log.ProducersInTransaction() {
 		list = append(list, mirroring.Transaction{ProducerID: p.ProducerID, FirstOffset: p.TxnStartOffset})
 	}
 	return list
@@ -227,7 +227,7 @@ func (p *Partition) EndCopiedProducers(
 // Invariant: none of their transactions is still open. No coordinator of this cluster would end it, so it would block
 // read_committed consumers.
 func (p *Partition) checkCopiedTransactionsEnded(log *commitlog.Log, copied []commitlog.ProducerInfo) error {
-	for _, open := range producersInTransaction(log) {
+	for _, open := range log.ProducersInTransaction() {
 		isSame := func(c commitlog.ProducerInfo) bool {
 			return c.ProducerID == open.ProducerID && c.TxnStartOffset == open.TxnStartOffset
 		}

@@ -19,7 +19,7 @@ const probeBytes = 64 << 10
 // replaceLostMarkers returns the batches that continue a log, with abort markers for its open transactions that need
 // one.
 func (f *fetcher) replaceLostMarkers(w *followedPartition, log *commitlog.Log, set []byte) ([]byte, error) {
-	open := producersInTransaction(log)
+	open := log.ProducersInTransaction()
 	end := log.Offsets().End
 	skipsDeleted := w.Offset > end // bridgeSkipped then aborts all open transactions
 	if len(open) == 0 || skipsDeleted {

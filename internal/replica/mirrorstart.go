@@ -73,7 +73,7 @@ func (p *Partition) bridgeSkipped(log *commitlog.Log, s *PartitionState, end int
 		return nil
 	}
 	defer p.publishMirrored(log, s, 0, 0)
-	open := producersInTransaction(log)
+	open := log.ProducersInTransaction()
 	// The new batches get the last copied epoch, because the source's batches that follow must not have a lower one.
 	epoch := max(log.LastRecordEpoch(), 0)
 	timestamp := lastWritten(log)

@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/purgatory"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
@@ -212,6 +213,7 @@ type AppendOptions struct {
 	At                 int64                        // if above 0, reject unless the log ends at this offset
 	IfUnconfirmed      bool                         // reject unless the batch's producer has an unconfirmed transaction
 	FirstBatchDue      bool                         // see commitlog.AppendOptions
+	Creator            statebudget.Creator          // see commitlog.AppendOptions
 	SyncLater          bool                         // the caller calls StartSync if the result has a FlushTo
 	Checker            record.Checker               // may be nil
 }
@@ -263,6 +265,7 @@ func (p *Partition) append(set []byte, o AppendOptions) (info commitlog.AppendIn
 		At:                 o.At,
 		Checker:            o.Checker,
 		FirstBatchDue:      o.FirstBatchDue,
+		Creator:            o.Creator,
 	}
 	if info, err = log.AppendAsLeader(set, s.LeaderEpoch, ao); err != nil {
 		return info, false, err
@@ -298,7 +301,11 @@ func (p *Partition) SchemaRules() record.SchemaRules {
 }
 
 // Guard calls commitlog.Log.Guard if this broker is the leader.
-func (p *Partition) Guard(producer record.Producer, ownEpoch bool) (*commitlog.VerificationGuard, error) {
+func (p *Partition) Guard(
+	producer record.Producer,
+	ownEpoch bool,
+	by statebudget.Creator,
+) (*commitlog.VerificationGuard, error) {
 	if p.resigned(p.state.Load()) { // before the lock, which is not released while the disk hangs
 		return nil, ErrNotLeaderOrFollower
 	}
@@ -315,7 +322,7 @@ func (p *Partition) Guard(producer record.Producer, ownEpoch bool) (*commitlog.V
 	if u := p.unconfirmed.Load().find(producer.ID); u != nil && !u.isAdmitted() {
 		return nil, ErrTransactionUnconfirmed
 	}
-	return log.Guard(producer, ownEpoch)
+	return log.Guard(producer, ownEpoch, by)
 }
 
 // NextAppendSyncs reports whether the next append will wait for the disk, because it is the first one in the log or in

@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
@@ -79,7 +80,7 @@ func (m *sessionModel) change() {
 		_ = log.IncrementLogStart(min(o.LogStart+1, o.HighWatermark)) // as retention does, without the partition
 	case n < 11:
 		batch := logtest.Values(m.t, record.BuilderOptions{Producer: &producer, Transactional: true}, "v")
-		guard, _ := p.Guard(producer, false)
+		guard, _ := p.Guard(producer, false, statebudget.Creator{})
 		_, _ = p.Append(batch, AppendOptions{Origin: record.Coordinator, LeaderEpoch: NoEpoch, Guard: guard})
 	case n < 15:
 		_, _ = p.Append(record.EndTxnMarker(record.EndTxn{ProducerID: producer.ID, Type: record.ControlType(n % 2)}), AppendOptions{Origin: record.Coordinator, LeaderEpoch: NoEpoch})

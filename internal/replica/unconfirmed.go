@@ -75,7 +75,9 @@ func (u UnconfirmedTransaction) isAdmitted() bool {
 func (u UnconfirmedTransaction) IsOverdue() bool { return time.Now().After(u.set.deadline) }
 
 // IsOpen reports whether the log has neither a marker for the transaction nor newer records of it.
-func (u UnconfirmedTransaction) IsOpen() bool { return u.isAmong(u.Partition.log.Load().Producers()) }
+func (u UnconfirmedTransaction) IsOpen() bool {
+	return u.isAmong(u.Partition.log.Load().ProducersInTransaction())
+}
 
 // isAmong reports whether the transaction is still open and unconfirmed, given the log's producers.
 func (u UnconfirmedTransaction) isAmong(producers []commitlog.ProducerInfo) bool {
@@ -90,17 +92,12 @@ func (u UnconfirmedTransaction) isSame(other commitlog.ProducerInfo) bool {
 	return other.ProducerID == u.ProducerID && other.TxnStartOffset == u.TxnStartOffset
 }
 
-// producersInTransaction returns the producers that have an open transaction.
-func producersInTransaction(log *commitlog.Log) []commitlog.ProducerInfo {
-	return slices.DeleteFunc(log.Producers(), func(p commitlog.ProducerInfo) bool { return p.TxnStartOffset < 0 })
-}
-
 // recordLoadedTransactions must be called before a partition with an existing log is published.
 func (p *Partition) recordLoadedTransactions(log *commitlog.Log) {
 	if !p.topic.manager.o.ConfirmTransactions {
 		return
 	}
-	if open := producersInTransaction(log); len(open) > 0 {
+	if open := log.ProducersInTransaction(); len(open) > 0 {
 		p.loaded = &loadedTransactions{time.Now(), slices.Clone(open)}
 	}
 }
@@ -124,7 +121,7 @@ func (p *Partition) holdUnconfirmed(old, s *PartitionState) {
 		return
 	}
 	set := &unconfirmedSet{deadline: time.Now().Add(confirmationWait)}
-	for _, info := range producersInTransaction(log) {
+	for _, info := range log.ProducersInTransaction() {
 		u := &UnconfirmedTransaction{
 			ProducerInfo: info,
 			Partition:    p,
@@ -166,7 +163,7 @@ func (m *Manager) UnconfirmedTransactions() (list []UnconfirmedTransaction) {
 		p := key.(*Partition)
 		set := value.(*unconfirmedSet)
 		before := len(list)
-		open := producersInTransaction(p.log.Load())
+		open := p.log.Load().ProducersInTransaction()
 		for _, value := range set.open.Range {
 			u := *value.(*UnconfirmedTransaction)
 			if !u.isAmong(open) || p.topic.mirror.Load().ReadOnly() {

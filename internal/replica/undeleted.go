@@ -42,7 +42,7 @@ func (p *Partition) writeMissedMarkers() {
 	if err != nil || !s.Leading {
 		return
 	}
-	for _, producer := range producersInTransaction(log) {
+	for _, producer := range log.ProducersInTransaction() {
 		committed, missed := p.missedMarker(log, producer)
 		if !missed {
 			continue

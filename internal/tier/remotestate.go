@@ -68,11 +68,11 @@ func (t States) boundary(ctx context.Context, s *remote.Segment) (snapshot []byt
 	if err != nil || len(snapshot) == 0 {
 		return producer.NewState(b.End).Encode(), b, err
 	}
-	state, err := producer.DecodeSnapshot(snapshot, b.End)
+	state, err := producer.DecodeSnapshot(snapshot, b.End, producer.OnlyTransactions())
 	if err != nil {
 		return nil, b, &remote.CorruptError{Object: t.Storage.Object(s), Position: -1, Start: s.Start, End: s.End, Err: err}
 	}
-	b.Producers = state.Infos()
+	b.Producers = state.InTransaction()
 	_, b.Outcomes, err = t.Storage.Describe(ctx, remote.Listed{Segment: *s})
 	if isCorrupt(err) { // not every layout has the outcomes
 		err = nil

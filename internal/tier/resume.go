@@ -42,7 +42,7 @@ type logEnd struct {
 // endOf describes the log of a new leader. waits says that the leader rejects requests.
 func endOf(log *commitlog.Log, waits bool) logEnd {
 	o := log.Offsets()
-	own := logEnd{o.LogStart, o.End, log.LastRecordEpoch(), waits && (log.RestartIncomplete() || slices.ContainsFunc(log.Producers(), inTransaction))}
+	own := logEnd{o.LogStart, o.End, log.LastRecordEpoch(), waits && (log.RestartIncomplete() || len(log.ProducersInTransaction()) > 0)}
 	if len(log.Epochs()) == 0 {
 		own.epoch = -1
 	}
@@ -114,8 +114,6 @@ func (m *Manager) resume(p *partition, t *tenure, view *catalog.View, waived boo
 	}
 	return p.replica.Resume(t.epoch, next)
 }
-
-func inTransaction(info producer.Info) bool { return info.TxnStartOffset >= 0 }
 
 func emptyState(logStart, end int64) commitlog.RemoteState {
 	return commitlog.RemoteState{LogStart: logStart, End: end, Snapshot: producer.NewState(end).Encode()}

@@ -19,6 +19,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/journal"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
+	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/support/human"
 	"github.com/gregor-kafka/gregor/internal/support/parallel"
@@ -127,7 +128,7 @@ func (v *View) loadDir(ctx context.Context, d *Dir, caches segment.Caches, confi
 	c.FS, c.Caches, c.Logger = vfs.OnShortage(v.fs, caches.Files.CloseUnused), caches, v.logger.With("disk", "unchanged")
 	c.Dirs, c.NodeID, c.ClusterID = []string{d.Path}, NodeID, v.clusterID
 	c.DiskReserve, c.RecoveryThreads, c.ProducerIDExpiration = 0, max(c.RecoveryThreads, runtime.GOMAXPROCS(0)), producerIDExpiration
-	c.NoMargins, c.JournalMemory = true, 0
+	c.NoMargins, c.JournalMemory, c.Producers = true, 0, producer.ProcessPool()
 	logs, err := logdir.Open(c)
 	if err != nil {
 		return nil, err

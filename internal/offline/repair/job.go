@@ -263,7 +263,7 @@ func (j *job) reopen(between func() error) error {
 	l, err := openLog(commitlog.Options{
 		FS: j.fs, Dir: j.Path, Partition: j.Partition, TopicID: j.TopicID, TopicIDRead: true, Config: j.config, Clean: true,
 		RecoveryPoint: at.End, HighWatermark: at.End, LogStartOffset: at.LogStart, LogStartKnown: true,
-		Disk: &commitlog.Disk{Caches: o.Disk.Caches},
+		Disk: &commitlog.Disk{Caches: o.Disk.Caches, Producers: o.Disk.Producers},
 	})
 	if err == nil {
 		j.log = l

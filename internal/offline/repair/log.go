@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/offline/files"
+	"github.com/gregor-kafka/gregor/internal/offline/startup"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
@@ -21,13 +22,9 @@ type offlineLog struct {
 	buf   []byte
 }
 
-// producerIDExpiration is the default of producer.id.expiration.ms. Without it, a snapshot that omits an expired producer
-// would look corrupt.
-const producerIDExpiration = 24 * time.Hour
-
 func openLog(o commitlog.Options) (_ *offlineLog, err error) {
 	l := &offlineLog{}
-	o.ProducerIDExpiration = producerIDExpiration
+	o.ProducerIDExpiration = startup.ProducerIDExpiration
 	o.Background = func(task func()) { l.tasks = append(l.tasks, task) }
 	o.DeleteLater = func(_ time.Duration, remove func()) { o.Background(remove) }
 	l.Log, err = commitlog.Open(o)

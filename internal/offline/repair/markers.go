@@ -72,7 +72,7 @@ func (j *job) replay(offset int64) (*producer.State, error) {
 	if err != nil {
 		return nil, err
 	}
-	snapshots := (&producer.Snapshots{FS: j.fs, Dir: j.Path, Offsets: list}).ReadOnly()
+	snapshots := (&producer.Snapshots{FS: j.fs, Dir: j.Path, Offsets: list}).Within(j.log.ReplayBudget())
 	segments := j.handles()
 	return producer.Replay(&snapshots, segments, j.recorded, segments[0].BaseOffset(), offset)
 }
@@ -229,10 +229,8 @@ func (j *job) reportTransactions() {
 	if n := len(j.out.Lost); n == 0 || j.out.Lost[n-1].Last+1 < j.result.end {
 		return
 	}
-	for _, p := range j.log.Producers() {
-		if p.TxnStartOffset >= 0 {
-			j.out.warn("%s: the transaction of producer %d, from offset %d, counts as open, but its marker may be lost with the end of the log; "+
-				"see gregor transactions hanging before that producer resumes", j.Path, p.ProducerID, p.TxnStartOffset)
-		}
+	for _, p := range j.log.ProducersInTransaction() {
+		j.out.warn("%s: the transaction of producer %d, from offset %d, counts as open, but its marker may be lost with the end of the log; "+
+			"see gregor transactions hanging before that producer resumes", j.Path, p.ProducerID, p.TxnStartOffset)
 	}
 }

@@ -171,7 +171,7 @@ func appendWhole(log *commitlog.Log, set []byte) error {
 		c.SegmentBytes = len(set)
 		log.SetConfig(c)
 	}
-	_, err := log.AppendAsFollower(set, math.MaxInt32)
+	_, err := log.AppendCopies(set, math.MaxInt32, math.MaxInt64)
 	return err
 }
 

@@ -182,7 +182,7 @@ func (p *plan) endTransactions(ctx context.Context, log *plannedPartition, u *up
 	state := producer.NewState(u.End + 1)
 	if len(snapshot) == 0 {
 		snapshot = state.Encode()
-	} else if state, err = producer.DecodeSnapshot(snapshot, u.End+1); err != nil {
+	} else if state, err = producer.DecodeSnapshot(snapshot, u.End+1, nil); err != nil {
 		return nil, nil, p.survey.drop(ctx, u, &remote.CorruptError{Object: p.o.Source.Storage.Object(&u.Segment), Position: -1, Start: u.Start, End: u.End, Err: err})
 	}
 	boundary := fillers.Boundary{End: u.End + 1, Producers: state.Infos(), Outcomes: u.outcomes}

@@ -19,6 +19,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
+	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
@@ -158,7 +159,7 @@ func (p *plan) writeNodes(ctx context.Context, records contents) (err error) {
 		}
 		c := logdir.DefaultConfig()
 		c.FS, c.Dirs, c.NodeID, c.ClusterID, c.Random, c.Now, c.DiskReserve = p.o.out, []string{node.Dir}, node.ID, p.image.ClusterID, p.o.Random, p.o.Now, 0
-		c.Caches = caches
+		c.Caches, c.Producers = caches, producer.ProcessPool()
 		c.NoMargins = true // a resumed restore writes the same records again
 		logs, err := logdir.Open(c)
 		if err != nil {

@@ -4,11 +4,13 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/overlay"
+	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -21,6 +23,10 @@ const overlayMemory = 64 << 20
 func NewOverlay(base vfs.FS) *overlay.FS {
 	return overlay.New(overlay.Options{Base: base, MemoryMax: overlayMemory, TempFS: vfs.OS, TempDir: os.TempDir()})
 }
+
+// ProducerIDExpiration is the default of producer.id.expiration.ms. Without it, a snapshot that omits an expired producer
+// would look corrupt, and a replay would keep the producers of the whole log.
+const ProducerIDExpiration = 24 * time.Hour
 
 // LogOptions returns the options with which a broker would load a partition, except for the file system. assignment is
 // nil if it is unknown. The log has its own descriptor cache.
@@ -37,7 +43,9 @@ func (d *Dir) LogOptions(p topic.Partition, config commitlog.Config, assignment 
 		HighWatermark:   d.Offset(checkpoint.HighWatermarks, p),
 		LogStartOffset:  max(start, 0),
 		LogStartKnown:   hasStart && start >= 0,
-		Disk:            &commitlog.Disk{Caches: segment.NewCaches()},
+		Disk:            &commitlog.Disk{Caches: segment.NewCaches(), Producers: producer.ProcessPool()},
+
+		ProducerIDExpiration: ProducerIDExpiration,
 	}
 	// Replicated stays false, because no other replica could return a batch that is given up here.
 	if assignment != nil {

@@ -208,7 +208,7 @@ func (m *Manager) explainState(r *PartitionReport, p topic.Partition, dir string
 func (r *PartitionReport) explainLimit(l *commitlog.Log, s *logLayout, a *assessment, c *commitlog.Config) error {
 	switch a.limit {
 	case LimitTransaction:
-		for _, p := range l.Producers() {
+		for _, p := range l.ProducersInTransaction() {
 			if p.TxnStartOffset != s.lastStable {
 				continue
 			}

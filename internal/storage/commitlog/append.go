@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/support/invariant"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 )
 
 // AppendOptions describe the origin of an append and how it is replicated.
@@ -37,6 +38,9 @@ type AppendOptions struct {
 	// FirstBatchDue means that the producer is about to retry its first batch. If the log ends at offset 0, it accepts
 	// no other.
 	FirstBatchDue bool
+
+	// Creator is the client that has sent the batch. If it is zero, the batch needs no room for its producer.
+	Creator statebudget.Creator
 
 	// Checker, if not nil, can reject records.
 	Checker record.Checker
@@ -74,7 +78,7 @@ type stampedSet struct {
 	hasPlaceholder bool
 	commits        bool
 	endsAfterGap   bool // the set has a gap directly before its last batch
-	mirrored       bool // see AppendMirrored
+	setSource
 }
 
 // SchemaRules returns Config.Schemas. The caller of AppendAsLeader applies them with AppendOptions.Checker.
@@ -112,9 +116,10 @@ func (l *Log) AppendAsLeader(set []byte, leaderEpoch int32, o AppendOptions) (Ap
 	if err != nil {
 		return AppendInfo{}, err
 	}
-	l.mu.Lock()
-	info, err := l.appendValidLocked(&v, leaderEpoch, o, c)
-	l.unlockRolled()
+	info, err := l.appendValid(&v, leaderEpoch, o, c)
+	if errors.Is(err, ErrNoProducerMemory) && l.makeRoom() {
+		info, err = l.appendValid(&v, leaderEpoch, o, c)
+	}
 	if err != nil {
 		return info, err
 	}
@@ -122,6 +127,23 @@ func (l *Log) AppendAsLeader(set []byte, leaderEpoch int32, o AppendOptions) (Ap
 		return info, nil
 	}
 	return info, l.syncEpochsSoon()
+}
+
+func (l *Log) appendValid(v *record.Validated, leaderEpoch int32, o AppendOptions, c *Config) (AppendInfo, error) {
+	l.mu.Lock()
+	before := l.mu.producers.Bytes()
+	info, err := l.appendValidLocked(v, leaderEpoch, o, c)
+	l.unlockGrown(before)
+	return info, err
+}
+
+// unlockGrown is unlockRolled after an operation that may have added to the producer state of the given size.
+func (l *Log) unlockGrown(before int64) {
+	hasGrown := l.mu.producers.Bytes() > before
+	l.unlockRolled()
+	if hasGrown {
+		l.makeRoom()
+	}
 }
 
 // appendValidLocked runs the checks that depend on the state of the log, assigns the offsets and writes the set.
@@ -201,11 +223,15 @@ func (l *Log) admitLocked(batch record.Batch, o AppendOptions) (b producer.Batch
 		}
 	}
 	if !duplicate {
-		return b, false, cmp.Or(
+		err = cmp.Or(
 			producers.Check(batch, o.Origin, o.TransactionVersion),
 			producers.CheckGuard(batch, o.Guard),
 			err,
 		)
+		if err == nil && o.Origin == record.Client { // a coordinator must be able to end its transactions
+			err = l.disk.Producers.Admit(producers, batch, o.Creator, l.now)
+		}
+		return b, false, err
 	}
 	lost, err := l.isLost(b, producers.NewestBatch(batch) == b)
 	switch {
@@ -283,7 +309,19 @@ func (l *Log) duplicateLocked(b producer.BatchInfo, c *Config) AppendInfo {
 // fetch (KAFKA-18723). A set that starts below the log end is rejected with an *UnexpectedOffsetError. An empty set
 // does nothing.
 func (l *Log) AppendAsFollower(set []byte, maxEpoch int32) (AppendInfo, error) {
-	return l.appendUnchanged(set, maxEpoch, followerUse(l.partition.Topic, set, maxEpoch), false)
+	return l.AppendCopies(set, maxEpoch, 0)
+}
+
+// AppendCopies is AppendAsFollower for a replica that may be catching up. The batches below committed were committed
+// before it got them, so their producers may have sent them long ago.
+func (l *Log) AppendCopies(set []byte, maxEpoch int32, committed int64) (AppendInfo, error) {
+	return l.appendUnchanged(set, maxEpoch, followerUse(l.partition.Topic, set, maxEpoch), setSource{copiesBelow: committed})
+}
+
+// A setSource says where batches come from that keep their offsets.
+type setSource struct {
+	mirrored    bool  // see AppendMirrored
+	copiesBelow int64 // see AppendCopies
 }
 
 // AppendMirrored is AppendAsFollower for the leader of a mirrored partition. The batches have the lower leader epochs
@@ -295,15 +333,15 @@ func (l *Log) AppendMirrored(set []byte, maxEpoch int32) (AppendInfo, error) {
 	if isPromotionMarker { // readers wait for it, so it may use space that new records may not
 		use = diskspace.Completion
 	}
-	return l.appendUnchanged(set, maxEpoch, use, true)
+	return l.appendUnchanged(set, maxEpoch, use, setSource{mirrored: true, copiesBelow: math.MaxInt64})
 }
 
 // appendUnchanged appends a set in parts that each fit a segment. Only one with placeholders can need more than one.
-func (l *Log) appendUnchanged(set []byte, maxEpoch int32, use diskspace.Use, mirrored bool) (AppendInfo, error) {
-	info, rest, err := l.appendPart(set, maxEpoch, use, mirrored)
+func (l *Log) appendUnchanged(set []byte, maxEpoch int32, use diskspace.Use, from setSource) (AppendInfo, error) {
+	info, rest, err := l.appendPart(set, maxEpoch, use, from)
 	for err == nil && len(rest) > 0 {
 		before := info
-		info, rest, err = l.appendPart(rest, maxEpoch, use, mirrored)
+		info, rest, err = l.appendPart(rest, maxEpoch, use, from)
 		info.FirstOffset = before.FirstOffset
 		info.MaxTimestamp = max(info.MaxTimestamp, before.MaxTimestamp)
 		info.Count += before.Count
@@ -316,7 +354,7 @@ func (l *Log) appendPart(
 	set []byte,
 	maxEpoch int32,
 	use diskspace.Use,
-	mirrored bool,
+	from setSource,
 ) (_ AppendInfo, rest []byte, _ error) {
 	if err := l.prepareAppend(); err != nil {
 		return AppendInfo{}, nil, err
@@ -340,11 +378,12 @@ func (l *Log) appendPart(
 			LogStartOffset: o.LogStart,
 		}, nil, nil
 	}
-	s.mirrored = mirrored
+	s.setSource = from
 	l.mu.Lock()
+	before := l.mu.producers.Bytes()
 	_, hadEpochs := l.epochs.Latest()
 	info, err := l.appendFetchedLocked(&s)
-	l.unlockRolled()
+	l.unlockGrown(before)
 	if err != nil {
 		return info, nil, err
 	}
@@ -465,7 +504,7 @@ func (l *Log) writeLocked(s *stampedSet, c *Config) (AppendInfo, error) {
 		return AppendInfo{}, l.appendFailed(active, err)
 	}
 	if s.hasProducer {
-		if err := l.applyProducersLocked(s.bytes, start, nowMs); err != nil {
+		if err := l.applyProducersLocked(s, start, nowMs); err != nil {
 			// The batches are in the file. Without the index entry, consumers would take aborted records for committed.
 			return AppendInfo{}, l.fail("append to transaction index", err)
 		}
@@ -502,8 +541,9 @@ func (l *Log) writeLocked(s *stampedSet, c *Config) (AppendInfo, error) {
 
 // applyProducersLocked applies the batches that were written at the given place to the producer state and the
 // transaction index.
-func (l *Log) applyProducersLocked(set []byte, at segment.Place, nowMs int64) error {
-	for len(set) > 0 {
+func (l *Log) applyProducersLocked(s *stampedSet, at segment.Place, nowMs int64) error {
+	defer l.countProducersLocked()
+	for set := s.bytes; len(set) > 0; {
 		b, err := record.First(set)
 		if err != nil {
 			return invariant.Violation("cannot parse a set that was just written: %v", err)
@@ -511,7 +551,8 @@ func (l *Log) applyProducersLocked(set []byte, at segment.Place, nowMs int64) er
 		if b.ProducerID() >= 0 {
 			at.Offset = b.BaseOffset()
 			t, ended := l.mu.producers.Apply(b, at)
-			l.mu.producers.NoteArrival(b.ProducerID(), nowMs)
+			l.mu.producers.NoteArrival(b.ProducerID(), nowMs, at.Offset < s.copiesBelow)
+			l.disk.Producers.NoteBatch(b)
 			if ended && t.Aborted {
 				err = at.Segment.AppendAborted(l.mu.producers.IndexEntry(t))
 			}
@@ -529,6 +570,10 @@ func (l *Log) applyProducersLocked(set []byte, at segment.Place, nowMs int64) er
 		}
 		at.Position += int64(b.Size())
 		set = set[b.Size():]
+	}
+	// A replica can copy the producers of weeks before the periodic task runs.
+	if s.first < s.copiesBelow && l.mu.producers.HasGrown() && l.producersExpire() {
+		l.mu.producers.Expire(l.expiryCutoff(l.now()))
 	}
 	return nil
 }

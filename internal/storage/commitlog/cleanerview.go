@@ -23,7 +23,7 @@ type CleanerView struct {
 	log         *Log
 	offsets     *Offsets
 	truncations uint32
-	producers   map[int64]producer.Tail
+	producers   *producer.Tails
 }
 
 // A CleanSegment is a segment of a CleanerView.
@@ -84,7 +84,7 @@ func (v *CleanerView) Between(start, end int64) []CleanSegment {
 // keep at least its header. That is the producer's last data batch or, if it wrote only markers, a marker of its
 // current epoch. Expired producers have no such batch.
 func (v *CleanerView) EndsProducer(id int64, epoch int16, lastOffset int64, control bool) bool {
-	end, ok := v.producers[id]
+	end, ok := v.producers.Of(id)
 	switch {
 	case !ok || id < 0:
 		return false

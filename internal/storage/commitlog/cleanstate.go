@@ -266,7 +266,10 @@ func (l *Log) loadClean(o *Options) (ok bool, err error) {
 		end = seg.BaseOffset()
 	}
 	if s.producers {
-		if r.Producers, err = l.replayProducers(&r.Snapshots, txnindex.Recorded{}, r.Segments, r.End); err != nil {
+		budget := l.stateBudget()
+		r.Producers, err = l.replayProducers(&r.Snapshots, budget, txnindex.Recorded{}, r.Segments, r.End)
+		budget.End()
+		if err != nil {
 			return false, err
 		}
 		r.Producers.EndReplay()

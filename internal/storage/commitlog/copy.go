@@ -109,7 +109,7 @@ func (l *Log) corruptRangeOf(met *segment.CorruptError) (*segment.Segment, segme
 func (l *Log) snapshotsNow() producer.Snapshots {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.mu.snapshots.ReadOnly()
+	return l.mu.snapshots.Within(l.ReplayBudget())
 }
 
 func (l *Log) copyRangeLocked(from *segment.Segment, d segment.Damage, snapshots *producer.Snapshots) error {
@@ -190,7 +190,7 @@ func (l *Log) CopyStateFrom(from *Log) error {
 	}
 	l.epochs.CopyFrom(epochs)
 	l.gaps.Store(from.gaps.Load())
-	l.mu.producers = producers
+	l.replaceProducersLocked(producers)
 	next := l.offsets.next()
 	if l.Tiered() {
 		// The copy has only the local records, but the remote ones belong to it too.

@@ -7,6 +7,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/diskspace"
 	"github.com/gregor-kafka/gregor/internal/storage/journal"
+	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/support/metrics"
@@ -19,6 +20,9 @@ import (
 type Disk struct {
 	// Caches are the segment caches. The zero value selects those of the process.
 	Caches segment.Caches
+
+	// Producers limits the memory of the producer states of all logs of the broker. It may be nil.
+	Producers *producer.Pool
 
 	// Holds decides whether the logs may trust the clock.
 	Holds hold.Gate

@@ -18,6 +18,7 @@ var (
 	ErrOutOfOrderSequence           = producer.ErrOutOfOrderSequence
 	ErrInvalidProducerEpoch         = producer.ErrInvalidProducerEpoch
 	ErrInvalidTxnState              = producer.ErrInvalidTxnState
+	ErrNoProducerMemory             = producer.ErrNoMemory
 	ErrStaleGuard                   = producer.ErrStaleGuard
 	ErrTransactionCoordinatorFenced = producer.ErrTransactionCoordinatorFenced
 	ErrOffsetsOutOfOrder            = errors.New("offsets out of order")

@@ -49,6 +49,9 @@ func Open(o Options) (*Log, error) {
 	if l.metadataPending.Load() {
 		l.runLater(func() { _ = l.prepare() }) // if this fails or comes late, the first append does it
 	}
+	l.mu.Lock()
+	l.countProducersLocked() // from here on, other logs can take the lock to evict producers
+	l.unlockGrown(0)
 	return l, nil
 }
 
@@ -88,7 +91,9 @@ func (l *Log) load(o *Options) error {
 	if err := l.loadMetadata(o); err != nil {
 		return err
 	}
-	r, err := recovery.Run(l.recoveryOptions(o))
+	options := l.recoveryOptions(o)
+	r, err := recovery.Run(options)
+	options.Producers.End()
 	if err != nil {
 		return err
 	}
@@ -104,8 +109,9 @@ func (l *Log) load(o *Options) error {
 	// A durable configuration syncs the recovered records below. Only gaps then still depend on how they were written.
 	becomesDurable := o.Config.durable() && len(r.Losses.Table().All()) == 0
 	l.commitsUnsynced.Store(!o.Clean && !o.Durable && !becomesDurable)
+	l.loaded = &loadResult{bytesTruncated: r.BytesTruncated}
 	if !o.Clean {
-		l.recoveredEnd = r.End
+		l.loaded.recoveredEnd = r.End
 	}
 	l.recallTxnSummaries(r.Sealed)
 	// After a crash of the process the records may be only in the page cache, and consumers must not see them unsynced.
@@ -127,7 +133,12 @@ func (l *Log) load(o *Options) error {
 
 // RecoveredEnd returns the log end offset with which the log was loaded after an unclean shutdown, or 0 after a clean
 // one.
-func (l *Log) RecoveredEnd() int64 { return l.recoveredEnd }
+func (l *Log) RecoveredEnd() int64 {
+	if l.loaded == nil {
+		return 0
+	}
+	return l.loaded.recoveredEnd
+}
 
 // syncRecovered syncs the records above the recovery point. After a crash of the process they may be only in the page
 // cache, and a leader without followers shows them to consumers at once. Unlike a flush it writes no file, so it also
@@ -166,7 +177,8 @@ func (l *Log) recoveryOptions(o *Options) *recovery.Options {
 		// A log that is being deleted is never read, so it needs no recovery.
 		Clean:           o.Clean || strings.HasSuffix(o.Dir, checkpoint.DeleteDirSuffix),
 		Now:             now,
-		Cutoff:          l.expiryCutoff(now),
+		Cutoff:          l.absentCutoff(now),
+		Producers:       l.stateBudget(),
 		Meter:           o.Recovery,
 		Logger:          l.logger,
 		OnCorruption:    l.logCorruption,
@@ -197,7 +209,6 @@ func (l *Log) start(r *recovery.Result) {
 	l.mu.unsynced = r.Unsynced
 	l.gaps.Store(newGaps(r.Losses.Table(), r.End))
 	l.placeholders.expect(r.End)
-	l.bytesTruncated = r.BytesTruncated
 	l.startSegmentLocked(r.Segments[len(r.Segments)-1].BaseOffset(), l.config.Load())
 	l.offsets.publish(l.offsets.begin(r.LogStart, r.End, r.RecoveryPoint, r.Segments), l.mu.producers)
 	l.countSegments(len(r.Segments) - 1)

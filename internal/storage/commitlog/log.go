@@ -165,12 +165,17 @@ type Log struct {
 
 	retired retiredSegments
 
-	bytesTruncated int64 // see BytesTruncated
-	recoveredEnd   int64 // see RecoveredEnd
-	disk           *Disk
+	loaded *loadResult // nil if the log was opened from a CleanState
+	disk   *Disk
 
 	// failure is set once, by the first failed operation or by Close.
 	failure atomic.Pointer[StorageError]
+}
+
+// A loadResult is what recovery has found.
+type loadResult struct {
+	bytesTruncated int64 // see BytesTruncated
+	recoveredEnd   int64 // see RecoveredEnd
 }
 
 // Dir returns the directory of the log.

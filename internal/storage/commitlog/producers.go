@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/storage/txnindex"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 )
 
 // Types of package producer that appear in the API of Log.
@@ -24,10 +26,13 @@ type (
 // replayProducers returns the producer state at end, from the newest usable snapshot and the batches after it.
 func (l *Log) replayProducers(
 	snapshots *producer.Snapshots,
+	budget *producer.Budget,
 	recorded txnindex.Recorded,
 	segments []*segment.Segment,
 	end int64,
 ) (*producer.State, error) {
+	snapshots.Budget = budget // not in a copy, because the replay removes corrupt files
+	defer func() { snapshots.Budget = nil }()
 	state, err := producer.Replay(snapshots, segments, recorded.List(), segments[0].BaseOffset(), end)
 	if err != nil {
 		return nil, fmt.Errorf("%v: %w", l.partition, err)
@@ -53,7 +58,10 @@ func (l *Log) resetProducersLocked(next *Offsets, ongoing []segment.OpenTxn) err
 // rebuildProducersLocked replays the producer state up to the log end. Transactions that were open before, or are in
 // ongoing, stay open even if the replay meets a corrupt range.
 func (l *Log) rebuildProducersLocked(next *Offsets, ongoing []segment.OpenTxn) error {
-	state, err := l.replayProducers(&l.mu.snapshots, l.txns.Recorded(), next.segments, next.End)
+	budget := l.stateBudget()
+	budget.Previous = l.mu.producers
+	state, err := l.replayProducers(&l.mu.snapshots, budget, l.txns.Recorded(), next.segments, next.End)
+	budget.End()
 	if err != nil {
 		return err
 	}
@@ -70,7 +78,7 @@ func (l *Log) adoptProducersLocked(state *producer.State, segments []*segment.Se
 	})
 	state.EndReplay()
 	l.expireReplayedLocked(state, segments)
-	l.mu.producers = state
+	l.replaceProducersLocked(state)
 	// The last stable offset follows from the open transactions, so it is published again.
 	again := l.offsets.next()
 	l.offsets.publish(again, l.mu.producers)
@@ -79,7 +87,7 @@ func (l *Log) adoptProducersLocked(state *producer.State, segments []*segment.Se
 // expireReplayedLocked forgets the producers that have expired from the result of a replay, before it becomes the
 // producer state.
 func (l *Log) expireReplayedLocked(state *producer.State, segments []*segment.Segment) {
-	if state.Len() == 0 {
+	if isEmptyAtStartup := state.Len() == 0 && l.mu.producers == nil; isEmptyAtStartup {
 		return
 	}
 	now := l.now()
@@ -106,17 +114,30 @@ func (l *Log) producersExpire() bool {
 }
 
 // Guard returns the verification guard for a producer's next transactional batch. ownEpoch is true if the producer uses
-// transaction version 2.
-func (l *Log) Guard(p record.Producer, ownEpoch bool) (*producer.VerificationGuard, error) {
+// transaction version 2. by is as AppendOptions.Creator.
+func (l *Log) Guard(p record.Producer, ownEpoch bool, by statebudget.Creator) (*producer.VerificationGuard, error) {
 	if err := l.prepare(); err != nil {
 		return nil, err
 	}
+	g, err := l.guard(p, ownEpoch, by)
+	if errors.Is(err, ErrNoProducerMemory) && l.makeRoom() {
+		return l.guard(p, ownEpoch, by)
+	}
+	return g, err
+}
+
+func (l *Log) guard(p record.Producer, ownEpoch bool, by statebudget.Creator) (*producer.VerificationGuard, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.usableLocked(); err != nil {
 		return nil, err
 	}
-	return l.mu.producers.Guard(p, ownEpoch, l.now().UnixMilli()), nil
+	nowMs := l.now().UnixMilli()
+	if err := l.disk.Producers.AdmitGuard(l.mu.producers, p, by, nowMs); err != nil {
+		return nil, err
+	}
+	defer l.countProducersLocked()
+	return l.mu.producers.Guard(p, ownEpoch, nowMs), nil
 }
 
 // Recovered reports whether the log was opened after a crash, so that it may lack batches that were acknowledged.
@@ -127,6 +148,13 @@ func (l *Log) Producers() []producer.Info {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.producers.Infos()
+}
+
+// ProducersInTransaction lists the producers that have an open transaction, by id.
+func (l *Log) ProducersInTransaction() []producer.Info {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.mu.producers.InTransaction()
 }
 
 // NumProducers returns how many producers the log knows.
@@ -144,6 +172,7 @@ func (l *Log) ExpireProducers(now time.Time) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n := l.mu.producers.Expire(l.expiryCutoff(now))
+	l.countProducersLocked()
 	if n > 0 {
 		l.MarkChanged()
 	}
@@ -167,6 +196,7 @@ func (l *Log) ForgetProducers(epoch int32, match func(id int64) bool) error {
 	defer l.mu.Unlock()
 	if !l.HasWrittenSince(epoch) {
 		l.mu.producers.Forget(match)
+		l.countProducersLocked()
 	}
 	return nil
 }

@@ -33,7 +33,12 @@ func (l *Log) Quarantine() []Quarantined {
 }
 
 // BytesTruncated returns how many bytes recovery truncated from the end of the log.
-func (l *Log) BytesTruncated() int64 { return l.bytesTruncated }
+func (l *Log) BytesTruncated() int64 {
+	if l.loaded == nil {
+		return 0
+	}
+	return l.loaded.bytesTruncated
+}
 
 // Scrub reads the sealed segments, and the part of the active segment that existed at Open. It quarantines and logs any
 // corruption. pace may be nil; it is called with the number of bytes before each read, and may wait or stop the scrub

@@ -49,6 +49,7 @@ func (l *Log) ReopenedTxns(offset int64) ([]Excerpt, error) {
 // txnsEndingFrom returns the transactions that are open at offset, but not at the log end.
 func (l *Log) txnsEndingFrom(o *Offsets, offset int64) ([]segment.OpenTxn, error) {
 	snapshots := l.snapshotsNow()
+	snapshots.Budget = producer.OnlyTransactions()
 	recorded := l.txns.Recorded().List()
 	state, err := producer.Replay(&snapshots, o.segments, recorded, o.segments[0].BaseOffset(), offset)
 	if err != nil {

@@ -132,4 +132,5 @@ func (l *Log) markClosedLocked() {
 		l.countSegments(1 - l.NumSegments())
 	}
 	l.mu.closed = true
+	l.disk.Producers.Release((*producerHolder)(l), l.mu.producers)
 }

@@ -10,5 +10,7 @@ func Survey(o Options) (*recovery.Survey, error) {
 	if err := l.loadMetadata(&o); err != nil {
 		return nil, err
 	}
-	return recovery.NewSurvey(l.recoveryOptions(&o))
+	options := l.recoveryOptions(&o)
+	defer options.Producers.End()
+	return recovery.NewSurvey(options)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/storage/txnindex"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
@@ -177,6 +178,7 @@ func (l *Log) abortedIn(o *Offsets, start, end int64, scan txnindex.ScanPolicy) 
 // there.
 func (l *Log) endedBefore(base, end int64) bool {
 	snapshots := l.snapshotsNow()
+	snapshots.Budget = producer.OnlyTransactions()
 	state, _ := snapshots.Read(base) // without the snapshot the caller reads the indexes
 	beganBelowEnd := func(t segment.OpenTxn) bool { return t.FirstOffset < end }
 	return state != nil && !slices.ContainsFunc(state.OpenTxns(), beganBelowEnd)

@@ -19,16 +19,16 @@ type RemoteState struct {
 
 // Validate reports why a log cannot start from the state.
 func (r *RemoteState) Validate() error {
-	_, err := r.producers()
+	_, err := r.producers(producer.OnlyTransactions())
 	return err
 }
 
-func (r *RemoteState) producers() (*producer.State, error) {
+func (r *RemoteState) producers(budget *producer.Budget) (*producer.State, error) {
 	if r.LogStart < 0 || r.End < r.LogStart {
 		return nil, fmt.Errorf("%w: the remote records end at %d, but the log starts at %d",
 			ErrOffsetOutOfRange, r.End, r.LogStart)
 	}
-	state, err := producer.DecodeSnapshot(r.Snapshot, r.End)
+	state, err := producer.DecodeSnapshot(r.Snapshot, r.End, budget)
 	if err != nil {
 		return nil, fmt.Errorf("producer snapshot at offset %d: %w", r.End, err)
 	}
@@ -39,7 +39,7 @@ func (r *RemoteState) producers() (*producer.State, error) {
 // the caller must have lowered the checkpoints. The new state is durable when RestartAfter returns. The leader epochs
 // are written last, so that a crash before that leaves a log for which RestartIncomplete is true.
 func (l *Log) RestartAfter(r RemoteState) error {
-	state, err := r.producers()
+	state, err := r.producers(l.ReplayBudget())
 	if err != nil {
 		return fmt.Errorf("%v: %w", l.partition, err)
 	}
@@ -63,6 +63,7 @@ func (l *Log) RestartAfter(r RemoteState) error {
 	if err != nil {
 		return l.fail("restart after the remote records", err)
 	}
+	l.makeRoom()
 	return l.Flush()
 }
 
@@ -73,7 +74,8 @@ func (l *Log) restartAfterLocked(r *RemoteState, state *producer.State) error {
 	if err := l.restartLocked(r.End, r.LogStart, l.retire); err != nil {
 		return err
 	}
-	l.mu.producers = state
+	state.EndReplay()
+	l.replaceProducersLocked(state)
 	l.offsets.publish(l.offsets.next(), state)
 	if err := l.mu.snapshots.Write(state); err != nil {
 		return err

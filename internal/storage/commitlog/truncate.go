@@ -319,7 +319,7 @@ func (l *Log) restartLocked(base, logStart int64, dispose disposal) error {
 	l.invalidateSyncsLocked(base)
 	l.uploaded.Store(0)
 	l.mu.unsynced = nil
-	l.mu.producers = producer.NewState(base)
+	l.replaceProducersLocked(producer.NewState(base))
 	l.offsets.data.Store(base)
 	next := l.offsets.next()
 	next.segments = []*segment.Segment{s}

@@ -58,10 +58,8 @@ func (c *Cleaner) Examine(ctx context.Context, l *commitlog.Log, offset int64, b
 	defer r.view.Release()
 	r.reading.hasher = newHasher(r.random)
 	x := examination{run: r, Finding: Finding{SupersededBy: -1, GaveUpAt: -1}, open: map[int64]int64{}}
-	for _, p := range l.Producers() {
-		if p.TxnStartOffset >= 0 {
-			x.open[p.ProducerID] = p.TxnStartOffset
-		}
+	for _, p := range l.ProducersInTransaction() {
+		x.open[p.ProducerID] = p.TxnStartOffset
 	}
 	b, err := r.batchAt(offset)
 	if err == nil && b != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/diskspace"
+	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/support/random"
 	"github.com/gregor-kafka/gregor/internal/support/statebudget"
@@ -92,6 +93,8 @@ type Config struct {
 
 	// State counts and limits the memory of the logs. It may be nil.
 	State *statebudget.Ledger
+	// Producers limits the memory of the producer states. It may be nil.
+	Producers *producer.Pool
 
 	// Holds decides whether retention may delete segments. It may be nil.
 	Holds hold.Gate

@@ -306,10 +306,8 @@ func hasOnlyEmptyFiles(l *commitlog.Log) bool {
 
 // openProducers returns the IDs of the producers that have an open transaction.
 func openProducers(l *commitlog.Log) (ids []int64) {
-	for _, p := range l.Producers() {
-		if p.TxnStartOffset >= 0 {
-			ids = append(ids, p.ProducerID)
-		}
+	for _, p := range l.ProducersInTransaction() {
+		ids = append(ids, p.ProducerID)
 	}
 	return ids
 }

@@ -312,13 +312,13 @@ func copySome(from, to *commitlog.Log, buf []byte) (int, []byte, error) {
 
 // appendCopied appends batches of the live log to its copy.
 func appendCopied(to *commitlog.Log, set []byte) error {
-	_, err := to.AppendAsFollower(set, math.MaxInt32)
+	_, err := to.AppendCopies(set, math.MaxInt32, math.MaxInt64)
 	o := to.Offsets()
 	isEmpty := o.LogStart == o.End // so the truncation destroys no record
 	if below, ok := errors.AsType[*commitlog.UnexpectedOffsetError](err); ok && isEmpty {
 		// The log start offset is inside a batch, so the copy must start at that batch.
 		if err = to.TruncateFullyAndStartAt(below.FirstOffset); err == nil {
-			_, err = to.AppendAsFollower(set, math.MaxInt32)
+			_, err = to.AppendCopies(set, math.MaxInt32, math.MaxInt64)
 		}
 	}
 	return err

@@ -99,6 +99,7 @@ func (m *Manager) addDirs() error {
 	for _, d := range m.dirs {
 		d.disk.Caches = m.cfg.Caches
 		d.disk.State = m.cfg.State
+		d.disk.Producers = m.cfg.Producers
 		d.disk.Holds = m.cfg.Holds
 		d.disk.FlushTimes = &m.flushTimes
 		d.disk.RollSeed = random.Uint64(m.cfg.Random)

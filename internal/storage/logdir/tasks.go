@@ -50,7 +50,10 @@ func (m *Manager) Start(ctx context.Context) {
 	m.every(ctx, m.cfg.HighWatermarkInterval, func(time.Time) { m.checkpointAll(highWatermarks) })
 	m.every(ctx, m.cfg.ProducerExpiryInterval, m.expireProducers)
 	var counted, verified, summarized commitlog.Cursor
-	m.every(ctx, producerCountInterval, func(time.Time) { m.countProducers(&counted) })
+	m.every(ctx, producerCountInterval, func(now time.Time) {
+		m.cfg.Producers.Maintain(now.UnixMilli())
+		m.countProducers(&counted)
+	})
 	m.every(ctx, txnSummaryInterval, func(time.Time) { m.verifyTxnIndexes(ctx, m.Changed(&verified)) })
 	m.every(ctx, txnSummaryInterval, func(time.Time) { m.storeTxnSummaries(ctx, m.Changed(&summarized)) })
 	m.every(ctx, idleInterval, func(time.Time) { m.cfg.Caches.CloseIdle() })

@@ -32,6 +32,7 @@ func (s *State) Guard(p record.Producer, ownEpoch bool, nowMs int64) *Verificati
 	if g == nil {
 		g = &VerificationGuard{issuer: s, epoch: p.Epoch, lowest: p.BaseSequence}
 		s.guards[p.ID] = append(s.guards[p.ID], g)
+		s.guardCount++
 	}
 	g.lowest, g.ownEpoch, g.sinceMs = min(g.lowest, p.BaseSequence), ownEpoch, nowMs
 	return g
@@ -49,7 +50,7 @@ func (s *State) guardOf(id int64, epoch int16) *VerificationGuard {
 
 func (s *State) isOpenIn(id int64, epoch int16) bool {
 	p := s.producers[id]
-	return p != nil && p.epoch == epoch && p.txn.Offset >= 0
+	return p != nil && p.epoch == epoch && p.inTxn()
 }
 
 // CheckGuard returns an error if the batch may not open a transaction under guard g. A nil guard allows it.
@@ -75,9 +76,19 @@ func (s *State) invalidateGuards(marker record.Batch) {
 }
 
 func (s *State) dropGuards(id int64, invalid func(*VerificationGuard) bool) {
-	if valid := slices.DeleteFunc(s.guards[id], invalid); len(valid) > 0 {
+	had := len(s.guards[id])
+	valid := slices.DeleteFunc(s.guards[id], invalid)
+	s.guardCount -= int64(had - len(valid))
+	if len(valid) > 0 {
 		s.guards[id] = valid
 	} else {
 		delete(s.guards, id)
 	}
+}
+
+func (s *State) dropAllGuards(invalid func(*VerificationGuard) bool) {
+	for id := range s.guards {
+		s.dropGuards(id, invalid)
+	}
+	s.guards = shrink(s.guards)
 }

@@ -32,14 +32,17 @@ func (s *State) loadRecent(segments []*segment.Segment) error {
 		return err
 	}
 	recent := NewState(from)
+	recent.budget = &Budget{needs: func(id int64) bool { return s.producers[id] != nil }}
 	if err := recent.ReplayTo(segments, nil, s.snapshotEnd); err != nil {
 		return err
 	}
 	for id, r := range recent.producers {
 		if p := s.producers[id]; p != nil && p.epoch == r.epoch {
+			before := p.bytes()
 			for age := range r.count {
-				p.addOldest(*r.batch(age))
+				p.addOldest(r.batch(age))
 			}
+			s.entryBytes += p.bytes() - before
 		}
 	}
 	s.snapshotEnd = 0
@@ -53,8 +56,7 @@ func (p *entry) addOldest(b BatchInfo) {
 		return
 	}
 	if next := p.batch(p.count - 1); b.LastOffset < next.FirstOffset() && (b.LastSequence+1)&math.MaxInt32 == next.firstSequence() {
-		*p.batch(p.count) = b
-		p.count++
+		p.appendOlder(b)
 	}
 }
 

@@ -47,8 +47,8 @@ func replaySegment(state *State, s *segment.Segment, end int64) error {
 
 // Replay returns the producer state at end: it loads the newest usable snapshot in [oldest, end] and applies the
 // batches after it. oldest is the base offset of the log's first segment, and not the log start offset, because
-// DeleteRecords does not change the state. recorded are the entries of gregor-transactions. No producer expires.
-// Call EndReplay and EstimateArrivals before the state is used for appends.
+// DeleteRecords does not change the state. recorded are the entries of gregor-transactions. snapshots.Budget decides
+// which producers it keeps. Call EndReplay and EstimateArrivals before the state is used for appends.
 func Replay(snapshots *Snapshots, segments []*segment.Segment, recorded []checkpoint.LostTransaction, oldest, end int64) (*State, error) {
 	state, err := snapshots.Load(oldest, end)
 	if err != nil {
@@ -74,4 +74,5 @@ func (s *State) ReplayTo(segments []*segment.Segment, recorded []checkpoint.Lost
 }
 
 // EndReplay forgets the unresolved and recorded transactions, because batches appended from now on cannot belong to them.
-func (s *State) EndReplay() { s.unresolved, s.recorded = nil, nil }
+// The Budget no longer applies.
+func (s *State) EndReplay() { s.unresolved, s.recorded, s.budget = nil, nil, nil }

@@ -24,7 +24,7 @@ func TestReplayUpToCorruption(t *testing.T) {
 		}
 		file = append(file, b...)
 	}
-	must(t, writeFile(mem, segment.Name(0, segment.LogFile, ""), file))
+	must(t, vfs.WriteFileAtomic(mem, segment.Name(0, segment.LogFile, ""), file))
 	s, err := segment.Open(mem, ".", 0, segment.Config{})
 	must(t, err)
 	defer s.Abandon()

@@ -2,116 +2,17 @@ package producer
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
-	"fmt"
 	"io/fs"
-	"maps"
+	"iter"
 	"os"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
-	"github.com/gregor-kafka/gregor/internal/storage/crc32c"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/vfs"
 )
-
-// A producer snapshot is the file OFFSET.snapshot, where OFFSET is the first offset that it does not cover
-// (internal/storage/producer/doc.go). Integers are big-endian.
-//
-//	0         2        6       10
-//	+---------+--------+-------+--------------------
-//	| version | CRC32C | count | count entries of 46 bytes
-//	+---------+--------+-------+--------------------
-//
-// The CRC covers everything after it. Only the last batch of each producer is stored.
-const (
-	snapshotVersion    = 1
-	snapshotHeaderSize = 10
-	snapshotEntrySize  = 46
-	snapshotSizeMax    = 1 << 30
-)
-
-// Encode returns the content of a snapshot file. Producers are sorted by ID, so that equal states give equal files.
-func (s *State) Encode() []byte {
-	b := make([]byte, snapshotHeaderSize, snapshotHeaderSize+len(s.producers)*snapshotEntrySize)
-	binary.BigEndian.PutUint16(b, snapshotVersion)
-	binary.BigEndian.PutUint32(b[6:], uint32(len(s.producers)))
-	for _, id := range slices.Sorted(maps.Keys(s.producers)) {
-		b = s.producers[id].encode(b)
-	}
-	binary.BigEndian.PutUint32(b[2:], crc32c.Checksum(b[6:]))
-	return b
-}
-
-func (p *entry) encode(b []byte) []byte {
-	last := BatchInfo{LastSequence: -1, LastOffset: -1}
-	timestamp := p.lastTimestamp
-	if p.count > 0 {
-		last = p.batches[p.newest]
-	}
-	b = binary.BigEndian.AppendUint64(b, uint64(p.id))
-	b = binary.BigEndian.AppendUint16(b, uint16(p.epoch))
-	b = binary.BigEndian.AppendUint32(b, uint32(last.LastSequence))
-	b = binary.BigEndian.AppendUint64(b, uint64(last.LastOffset))
-	b = binary.BigEndian.AppendUint32(b, uint32(last.OffsetDelta))
-	b = binary.BigEndian.AppendUint64(b, uint64(timestamp))
-	b = binary.BigEndian.AppendUint32(b, uint32(p.coordinatorEpoch))
-	return binary.BigEndian.AppendUint64(b, uint64(p.txn.Offset))
-}
-
-// DecodeSnapshot is the inverse of Encode. end is the offset in the name of the file.
-func DecodeSnapshot(b []byte, end int64) (*State, error) {
-	if len(b) < snapshotHeaderSize {
-		return nil, fmt.Errorf("producer snapshot of %d bytes is too short", len(b))
-	}
-	if v := binary.BigEndian.Uint16(b); v != snapshotVersion {
-		return nil, fmt.Errorf("unknown snapshot version %d", v)
-	}
-	if got, want := crc32c.Checksum(b[6:]), binary.BigEndian.Uint32(b[2:]); got != want {
-		return nil, fmt.Errorf("snapshot has the checksum %08x, expected %08x", got, want)
-	}
-	n := int64(int32(binary.BigEndian.Uint32(b[6:])))
-	if entries := b[snapshotHeaderSize:]; n < 0 || n*snapshotEntrySize > int64(len(entries)) {
-		return nil, fmt.Errorf("%d entries do not fit in %d bytes", n, len(entries))
-	}
-	s := &State{End: end, snapshotEnd: end}
-	for i := range n {
-		p := decodeProducer(b[snapshotHeaderSize+i*snapshotEntrySize:])
-		if s.producers[p.id] != nil {
-			return nil, fmt.Errorf("producer %d is listed twice", p.id)
-		}
-		if last := max(p.lastOffset(), p.txn.Offset); last >= end {
-			return nil, fmt.Errorf("producer %d wrote at %d, but the snapshot ends at %d", p.id, last, end)
-		}
-		s.put(p)
-		if p.txn.Offset >= 0 {
-			s.insertOpen(p)
-		}
-	}
-	return s, nil
-}
-
-func decodeProducer(b []byte) *entry {
-	p := &entry{
-		id:               int64(binary.BigEndian.Uint64(b)),
-		epoch:            int16(binary.BigEndian.Uint16(b[8:])),
-		lastTimestamp:    int64(binary.BigEndian.Uint64(b[26:])),
-		coordinatorEpoch: int32(binary.BigEndian.Uint32(b[34:])),
-		txn:              segment.Place{Offset: max(-1, int64(binary.BigEndian.Uint64(b[38:])))},
-	}
-	last := BatchInfo{
-		LastSequence: int32(binary.BigEndian.Uint32(b[10:])),
-		LastOffset:   int64(binary.BigEndian.Uint64(b[14:])),
-		OffsetDelta:  int32(binary.BigEndian.Uint32(b[22:])),
-		Timestamp:    p.lastTimestamp,
-	}
-	if last.LastOffset >= 0 {
-		p.add(last)
-	}
-	return p
-}
 
 // Snapshots are the snapshot files of a partition directory. The log's append lock guards them.
 type Snapshots struct {
@@ -119,6 +20,8 @@ type Snapshots struct {
 	Dir      string
 	Offsets  []int64 // ascending
 	unsynced []int64 // written, but possibly not on disk yet
+
+	Budget *Budget // for the states that Load and Read return; may be nil
 }
 
 func (s *Snapshots) Path(offset int64) string {
@@ -148,14 +51,22 @@ func (s *Snapshots) Write(state *State) error {
 	if state.End <= s.Latest() {
 		return nil
 	}
-	return s.Add(state.End, state.Encode())
+	if err := s.store(state); err != nil {
+		return err
+	}
+	return s.Add(state.End, nil)
+}
+
+// store writes the file for state in parts, so that a large one needs little memory.
+func (s *Snapshots) store(state *State) error {
+	return writeFile(s.FS, s.Path(state.End), state.parts())
 }
 
 // Add writes data as the snapshot at offset, which must be above all others, without syncing it. If data is nil, the
 // file must already exist.
 func (s *Snapshots) Add(offset int64, data []byte) error {
 	if data != nil {
-		if err := writeFile(s.FS, s.Path(offset), data); err != nil {
+		if err := writeFile(s.FS, s.Path(offset), slices.Values([][]byte{data})); err != nil {
 			return err
 		}
 	}
@@ -166,7 +77,7 @@ func (s *Snapshots) Add(offset int64, data []byte) error {
 
 // Restore writes the snapshot at state.End, which may be below others, without syncing it.
 func (s *Snapshots) Restore(state *State) error {
-	if err := writeFile(s.FS, s.Path(state.End), state.Encode()); err != nil {
+	if err := s.store(state); err != nil {
 		return err
 	}
 	if i, found := slices.BinarySearch(s.Offsets, state.End); !found {
@@ -180,8 +91,48 @@ func (s *Snapshots) Matches(offset int64, data []byte) bool {
 	if !slices.Contains(s.Offsets, offset) {
 		return false
 	}
-	had, err := vfs.ReadFile(s.FS, s.Path(offset), int64(len(data)))
-	return err == nil && bytes.Equal(had, data)
+	f, size, err := s.open(offset)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	if size != int64(len(data)) {
+		return false
+	}
+	had := make([]byte, min(size, partSize))
+	for at := 0; at < len(data); at += len(had) {
+		want := data[at:min(at+len(had), len(data))]
+		if n, _ := f.ReadAt(had[:len(want)], int64(at)); !bytes.Equal(had[:n], want) {
+			return false
+		}
+	}
+	return true
+}
+
+func (s *Snapshots) open(offset int64) (f vfs.File, size int64, err error) {
+	if f, err = s.FS.OpenFile(s.Path(offset), os.O_RDONLY, 0); err != nil {
+		return nil, 0, err
+	}
+	if size, err = f.Size(); err != nil {
+		return nil, 0, errors.Join(err, f.Close())
+	}
+	return f, size, nil
+}
+
+// each calls visit for the producers in the snapshot at offset; see scanSnapshot.
+func (s *Snapshots) each(offset int64, visit func(*entry) error) error {
+	f, size, err := s.open(offset)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return scanSnapshot(f, size, offset, visit)
+}
+
+// isUnusable reports whether an error of each means that the file is missing or corrupt.
+func isUnusable(err error) bool {
+	_, isMalformed := errors.AsType[malformedError](err)
+	return isMalformed || errors.Is(err, fs.ErrNotExist)
 }
 
 // Load returns the state in the newest readable snapshot with oldest <= offset <= end, or an empty state at oldest
@@ -193,19 +144,14 @@ func (s *Snapshots) Load(oldest, end int64) (*State, error) {
 		if offset > end || offset < oldest {
 			continue
 		}
-		data, err := vfs.ReadFile(s.FS, s.Path(offset), snapshotSizeMax)
-		if err == nil {
-			if state, err := DecodeSnapshot(data, offset); err == nil {
-				return state, nil
-			}
-		} else if !errors.Is(err, fs.ErrNotExist) {
-			return nil, err
+		if state, err := s.Read(offset); state != nil || err != nil {
+			return state, err
 		}
 		if err := s.Remove(offset); err != nil {
 			return nil, err
 		}
 	}
-	return NewState(oldest), nil
+	return &State{End: oldest, budget: s.Budget}, nil
 }
 
 // ResumeOpen reopens the pending transactions of state that a snapshot at or after from shows to be open. from must be
@@ -219,7 +165,7 @@ func (s *Snapshots) ResumeOpen(from int64, state *State) error {
 		if offset < from {
 			continue
 		}
-		snapshot, err := s.Read(offset)
+		snapshot, err := s.read(offset, OnlyTransactions())
 		if err != nil {
 			return err
 		}
@@ -231,15 +177,17 @@ func (s *Snapshots) ResumeOpen(from int64, state *State) error {
 }
 
 // Read returns the state in the snapshot at offset, or nil if the file is missing or corrupt.
-func (s *Snapshots) Read(offset int64) (*State, error) {
-	data, err := vfs.ReadFile(s.FS, s.Path(offset), snapshotSizeMax)
-	if err != nil {
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil, nil
-		}
+func (s *Snapshots) Read(offset int64) (*State, error) { return s.read(offset, s.Budget) }
+
+func (s *Snapshots) read(offset int64, budget *Budget) (*State, error) {
+	state := &State{End: offset, snapshotEnd: offset, budget: budget}
+	err := s.each(offset, state.load)
+	switch {
+	case isUnusable(err):
+		return nil, nil
+	case err != nil:
 		return nil, err
 	}
-	state, _ := DecodeSnapshot(data, offset)
 	return state, nil
 }
 
@@ -295,19 +243,32 @@ func (s *Snapshots) RestoreUnsynced(offsets []int64) {
 	}
 }
 
-func writeFile(fsys vfs.FS, path string, data []byte) error {
+func writeFile(fsys vfs.FS, path string, parts iter.Seq[[]byte]) error {
 	f, err := fsys.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, filemode.File)
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteAt(data, 0)
+	var at int64
+	for part := range parts {
+		if _, err = f.WriteAt(part, at); err != nil {
+			break
+		}
+		at += int64(len(part))
+	}
 	return errors.Join(err, f.Close())
 }
 
 // ReadOnly returns a copy for reading snapshots without the log's append lock. The copy never deletes a file: Load and
 // Remove only drop offsets from its list. A file that the log deletes in the meantime counts as missing.
 func (s *Snapshots) ReadOnly() Snapshots {
-	return Snapshots{FS: keepFiles{s.FS}, Dir: s.Dir, Offsets: slices.Clone(s.Offsets)}
+	return Snapshots{FS: keepFiles{s.FS}, Dir: s.Dir, Offsets: slices.Clone(s.Offsets), Budget: s.Budget}
+}
+
+// Within returns a ReadOnly copy with another Budget.
+func (s *Snapshots) Within(b *Budget) Snapshots {
+	within := s.ReadOnly()
+	within.Budget = b
+	return within
 }
 
 // keepFiles is a file system whose Remove does nothing.

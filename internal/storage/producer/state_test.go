@@ -132,7 +132,7 @@ func TestTransactions(t *testing.T) {
 	st.want(st.end(2, 0, 5, 2), ErrInvalidProducerEpoch) // version 2: the marker of an open transaction bumps
 	st.want(st.end(1, -1, 6, 0), ErrInvalidProducerEpoch)
 	st.want(st.end(2, 1, 6, 2), nil) // offset 4, new epoch
-	if p := st.s.producers[2]; p.epoch != 1 || p.count != 0 || p.coordinatorEpoch != 6 {
+	if p := st.s.producers[2]; p.epoch != 1 || p.count != 0 || p.coordinatorEpoch() != 6 {
 		t.Errorf("after the marker: %+v", p)
 	}
 	st.want(st.txn(2, 0, 1), ErrInvalidProducerEpoch)
@@ -191,13 +191,13 @@ func TestSnapshotVectors(t *testing.T) {
 	f(NewState(0), "000148674bc700000000")
 
 	s := NewState(105)
-	p := &entry{id: 4000, epoch: 3, coordinatorEpoch: 2, lastTimestamp: 1_700_000_000_000, txn: segment.Place{Offset: 100}}
+	p := &entry{id: 4000, epoch: 3, lastTimestamp: 1_700_000_000_000, more: &extension{coordinatorEpoch: 2, txn: segment.Place{Offset: 100}}}
 	p.add(BatchInfo{LastSequence: 19, OffsetDelta: 2, LastOffset: 104, Timestamp: p.lastTimestamp})
 	s.put(p)
 	s.insertOpen(p)
 	f(s, "00010ab1918e000000010000000000000fa00003000000130000000000000068000000020000018bcfe56800000000020000000000000064")
 
-	again, err := DecodeSnapshot(s.Encode(), 105)
+	again, err := DecodeSnapshot(s.Encode(), 105, nil)
 	must(t, err)
 	if diff := cmp.Diff(s.Infos(), again.Infos()); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
@@ -213,17 +213,17 @@ func TestSnapshotVectors(t *testing.T) {
 func FuzzDecodeSnapshot(f *testing.F) {
 	s := NewState(9)
 	f.Add(s.Encode())
-	p := &entry{id: 1, txn: segment.Place{Offset: 3}}
+	p := &entry{id: 1, more: &extension{txn: segment.Place{Offset: 3}}}
 	p.add(BatchInfo{1, 1, 8, 5})
 	s.put(p)
 	f.Add(s.Encode())
 	f.Add([]byte{0, 1, 0, 0, 0, 0, 0x7f, 0xff, 0xff, 0xff})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		s, err := DecodeSnapshot(b, 9)
+		s, err := DecodeSnapshot(b, 9, nil)
 		if err != nil {
 			return
 		}
-		again, err := DecodeSnapshot(s.Encode(), 9)
+		again, err := DecodeSnapshot(s.Encode(), 9, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

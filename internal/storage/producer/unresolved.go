@@ -128,7 +128,7 @@ func (s *State) applyCorruption(d corruption, indexed []segment.AbortedTxn) {
 // addUnresolved turns the open transaction of p into an unresolved one.
 func (s *State) addUnresolved(p *entry, d corruption, o Outcome) {
 	t := UnresolvedTxn{
-		ProducerID: p.id, epoch: p.epoch, First: p.txn, lastSequence: p.lastSequence(), Outcome: o,
+		ProducerID: p.id, epoch: p.epoch, First: p.txn(), lastSequence: p.lastSequence(), Outcome: o,
 		LostFirst: d.first, LostEnd: d.end, lostOffsets: d.end - d.first, mayBeNext: d.MayHaveRecords, BytesMissing: d.bytesMissing,
 	}
 	_, t.Recorded = t.FindIn(s.recorded)
@@ -141,10 +141,10 @@ func (s *State) addUnresolved(p *entry, d corruption, o Outcome) {
 func (s *State) EndRecorded(offset int64) {
 	for _, n := range s.recorded {
 		p := s.producers[n.ProducerID]
-		if p != nil && p.txn.Offset == n.FirstOffset && n.EndOffset <= offset {
+		if p != nil && p.txn().Offset == n.FirstOffset && n.EndOffset <= offset {
 			s.endTxn(p, true, n.EndOffset-1)
-			if p.count > 0 && p.batches[p.newest].LastOffset >= n.EndOffset {
-				p.txn = segment.Place{Offset: n.EndOffset}
+			if p.lastOffset() >= n.EndOffset {
+				p.more.txn = segment.Place{Offset: n.EndOffset}
 				s.insertOpen(p)
 			}
 		}
@@ -162,8 +162,8 @@ func (s *State) applyIndexedAbort(a segment.AbortedTxn, d corruption) {
 	}
 	p := s.producers[a.ProducerID]
 	switch {
-	case p == nil || p.txn.Offset < 0:
-	case a.FirstOffset > p.txn.Offset:
+	case p == nil || !p.inTxn():
+	case a.FirstOffset > p.txn().Offset:
 		s.addUnresolved(p, d, Ended)
 	default:
 		s.endTxn(p, true, a.LastOffset)
@@ -221,17 +221,17 @@ func (s *State) Resume(isOpen func(producerID, first int64) bool) {
 // IsOpenAt reports whether a producer has an open transaction that starts exactly at first.
 func (s *State) IsOpenAt(producerID, first int64) bool {
 	p := s.producers[producerID]
-	return p != nil && p.txn.Offset == first
+	return p != nil && p.txn().Offset == first
 }
 
 // reopen makes d the open transaction of p again.
 func (s *State) reopen(p *entry, d *UnresolvedTxn) {
 	d.Outcome = Ongoing
-	if p.txn.Offset >= 0 {
+	if p.inTxn() {
 		i := slices.Index(s.open, p)
 		s.open = slices.Delete(s.open, i, i+1)
 	}
-	p.txn = d.First
+	p.more.txn = d.First
 	s.insertOpen(p)
 }
 

@@ -86,7 +86,7 @@ func TestRecordedIsNotTheNextTxn(t *testing.T) {
 	f := func(first int64, wantOpen bool) {
 		t.Helper()
 		s := NewState(157)
-		p := &entry{id: 1, txn: segment.Place{Offset: first}}
+		p := &entry{id: 1, more: &extension{txn: segment.Place{Offset: first}}}
 		s.put(p)
 		s.insertOpen(p)
 		s.recorded = []checkpoint.LostTransaction{{ProducerID: 1, FirstOffset: 129, EndOffset: 153}}
@@ -104,14 +104,14 @@ func TestRecordedIsNotTheNextTxn(t *testing.T) {
 func TestEndRecorded(t *testing.T) {
 	for last, want := range map[int64]int64{4: -1, 5: 5, 9: 5} {
 		s := NewState(10)
-		p := &entry{id: 1, txn: segment.Place{Offset: 2}}
+		p := &entry{id: 1, more: &extension{txn: segment.Place{Offset: 2}}}
 		p.add(BatchInfo{LastOffset: last})
 		s.put(p)
 		s.insertOpen(p)
 		s.recorded = []checkpoint.LostTransaction{{ProducerID: 1, FirstOffset: 2, EndOffset: 5}}
 		s.EndRecorded(10)
-		if p.txn.Offset != want || (len(s.open) > 0) != (want >= 0) {
-			t.Errorf("last record at %d: open at %d, want %d", last, p.txn.Offset, want)
+		if p.txn().Offset != want || (len(s.open) > 0) != (want >= 0) {
+			t.Errorf("last record at %d: open at %d, want %d", last, p.txn().Offset, want)
 		}
 	}
 }

@@ -72,14 +72,14 @@ func endedTxn(s *segment.Segment, state *State) (id, at int64, err error) {
 	if len(state.open) == 0 {
 		return -1, -1, nil
 	}
-	from, ok, err := s.Translate(state.open[0].txn.Offset, 0)
+	from, ok, err := s.Translate(state.open[0].txn().Offset, 0)
 	if err != nil || !ok {
 		return -1, -1, segment.IgnoreCorrupt(err)
 	}
 	id, at = -1, -1
 	err = Walk(s, from.Position, func(l segment.Located) bool {
 		p := state.producers[l.Batch.ProducerID()]
-		if p != nil && p.txn.Offset >= 0 && l.Batch.BaseOffset() > p.txn.Offset && l.Batch.LastOffset() < state.End && ParseMarker(l.Batch).Valid {
+		if p != nil && p.inTxn() && l.Batch.BaseOffset() > p.txn().Offset && l.Batch.LastOffset() < state.End && ParseMarker(l.Batch).Valid {
 			id, at = p.id, l.Batch.LastOffset()
 		}
 		return id < 0
@@ -118,20 +118,20 @@ func lastBatches(s *segment.Segment, from, end int64) (map[int64]record.Batch, e
 func (v Verifier) Check(state *State, gone func(int64) bool) (*Mismatch, error) {
 	segments := v.Segments
 	for _, p := range state.producers {
-		if last := max(p.lastOffset(), p.txn.Offset); last >= state.End {
+		if last := max(p.lastOffset(), p.txn().Offset); last >= state.End {
 			return mismatch("producer %d has offset %d, which is not below the snapshot's offset", p.id, last), nil
 		}
 	}
 	for _, p := range state.producers {
-		if p.txn.Offset < 0 || segment.Floor(segments, p.txn.Offset) < 0 {
+		if !p.inTxn() || segment.Floor(segments, p.txn().Offset) < 0 {
 			continue // no open transaction, or its start was deleted
 		}
-		ok, err := MayBegin(segments, p.id, p.txn.Offset, gone)
+		ok, err := MayBegin(segments, p.id, p.txn().Offset, gone)
 		if err != nil {
 			return nil, err
 		}
 		if !ok {
-			return mismatch("no transaction of producer %d starts at offset %d", p.id, p.txn.Offset), nil
+			return mismatch("no transaction of producer %d starts at offset %d", p.id, p.txn().Offset), nil
 		}
 		at, err := findMarker(segments, p, state.End)
 		if err != nil {
@@ -153,14 +153,14 @@ const markerSearchBytes = 4 << 20
 func findMarker(segments []*segment.Segment, p *entry, end int64) (at int64, err error) {
 	at = -1
 	left := int64(markerSearchBytes)
-	for _, s := range segments[segment.Floor(segments, p.txn.Offset):] {
-		from, ok, err := s.Translate(p.txn.Offset, 0)
+	for _, s := range segments[segment.Floor(segments, p.txn().Offset):] {
+		from, ok, err := s.Translate(p.txn().Offset, 0)
 		if err != nil || !ok {
 			return -1, segment.IgnoreCorrupt(err)
 		}
 		to := min(s.Size(), from.Position+left)
 		err = s.Headers(from.Position, to, func(h segment.Header) bool {
-			if h.Control && h.ProducerID == p.id && h.First > p.txn.Offset && h.Last < end {
+			if h.Control && h.ProducerID == p.id && h.First > p.txn().Offset && h.Last < end {
 				at = h.Last
 			}
 			return at < 0 && h.Last < end
@@ -181,24 +181,22 @@ func (v Verifier) forgotten(state *State) (*Mismatch, error) {
 	if i == 0 {
 		return nil, nil
 	}
-	before, err := v.Snapshots.Read(v.Snapshots.Offsets[i-1])
-	if err != nil || before == nil {
-		return nil, err
-	}
-	for _, p := range before.producers {
-		if p.isExpired(v.Cutoff) || state.knows(p) || p.lastOffset() < v.LogStart || segment.Floor(segments, p.lastOffset()) < 0 {
-			continue
+	var found *Mismatch
+	err := v.Snapshots.each(v.Snapshots.Offsets[i-1], func(p *entry) error {
+		if found != nil || p.isExpired(v.Cutoff) || state.knows(p) || p.lastOffset() < v.LogStart || segment.Floor(segments, p.lastOffset()) < 0 {
+			return nil
 		}
 		b, _, err := batchAt(segments, p.lastOffset())
-		if err != nil {
-			return nil, err
-		}
 		if b != nil && b.ProducerID() == p.id && b.LastOffset() == p.lastOffset() {
 			q := state.producers[p.id]
-			return lacksBatch(p.id, p.lastOffset(), q == nil || q.count == 0 || q.lastOffset() > p.lastOffset()), nil
+			found = lacksBatch(p.id, p.lastOffset(), q == nil || q.count == 0 || q.lastOffset() > p.lastOffset())
 		}
+		return err
+	})
+	if isUnusable(err) {
+		return nil, nil
 	}
-	return nil, nil
+	return found, err
 }
 
 // knows reports whether s has at least the epoch and last offset of p, which comes from an earlier snapshot.
@@ -212,11 +210,11 @@ func (s *State) knows(p *entry) bool {
 func (s *State) contradictedBy(id int64, b record.Batch, expired int64) *Mismatch {
 	p := s.producers[id]
 	switch {
-	case b.IsTransactional() && !b.IsControl() && b.Count() > 0 && (p == nil || p.txn.Offset < 0):
+	case b.IsTransactional() && !b.IsControl() && b.Count() > 0 && (p == nil || !p.inTxn()):
 		return mismatch("it lacks the open transaction of producer %d at offset %d", id, b.LastOffset())
 	case p == nil && b.MaxTimestamp() > expired && !b.IsControl(), p != nil && !b.IsControl() && p.lastOffset() != b.LastOffset():
 		return lacksBatch(id, b.LastOffset(), p == nil)
-	case p != nil && b.IsControl() && p.txn.Offset >= 0:
+	case p != nil && b.IsControl() && p.inTxn():
 		return mismatch("the open transaction of producer %d ended at offset %d", id, b.LastOffset())
 	}
 	return nil

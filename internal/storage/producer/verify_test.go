@@ -11,7 +11,7 @@ import (
 func TestKnowsProducer(t *testing.T) {
 	s := NewState(10)
 	add := func(epoch int16, last int64) *entry {
-		p := &entry{id: 7, epoch: epoch, txn: segment.Place{Offset: -1}}
+		p := &entry{id: 7, epoch: epoch}
 		p.add(BatchInfo{LastOffset: last})
 		return p
 	}

@@ -44,8 +44,9 @@ type Options struct {
 	SizesAtShutdown map[int64]int64
 
 	Now          time.Time
-	Cutoff       int64  // for producer.Verifier
-	Meter        *Meter // may be nil
+	Cutoff       int64            // for producer.Verifier
+	Producers    *producer.Budget // limits the producer state; may be nil
+	Meter        *Meter           // may be nil
 	Logger       *slog.Logger
 	OnCorruption func(path string, d segment.Damage) // see segment.Segment.OnCorruption
 	OnAction     func(Action)                        // may be nil; it is called before each action is performed

@@ -167,7 +167,7 @@ func (s *scanner) stopped() bool { return s.retry || s.overflow != nil || s.hole
 // run makes one pass. It leaves its results in s.Findings, unless it sets s.retry.
 func (s *scanner) run() error {
 	o := s.options
-	s.trusted = (&producer.Snapshots{FS: o.FS, Dir: o.Dir, Offsets: s.dir.snapshots}).ReadOnly()
+	s.trusted = (&producer.Snapshots{FS: o.FS, Dir: o.Dir, Offsets: s.dir.snapshots}).Within(o.Producers)
 	s.end.offsets[fromSnapshot] = s.trusted.Latest()
 	s.end.offsets[fromSegment] = s.hints.flippedEnd // the offsets of a rejected last batch must not be used again
 	if !s.hints.badLogStart {

@@ -106,6 +106,10 @@ func (s *scanner) replayProducers(segments []*segment.Segment, oldest, end int64
 	return nil
 }
 
+// wholeSnapshots is how many of the newest rebuilt snapshots have all producers: those at the log end and at the base
+// offset of the last segment. The others matter only for a truncation into an earlier segment.
+const wholeSnapshots = 2
+
 // rebuildSnapshot takes a snapshot of the current producer state. existing, which may be nil, are files that need not
 // be written again if they match.
 func (s *scanner) rebuildSnapshot(existing *producer.Snapshots) {
@@ -114,6 +118,11 @@ func (s *scanner) rebuildSnapshot(existing *producer.Snapshots) {
 		r.data = nil
 	}
 	s.snapshots.rebuilt = append(s.snapshots.rebuilt, r)
+	// The contents stay in memory until the plan is applied, and a scan can read any number of segments.
+	if i := len(s.snapshots.rebuilt) - 1 - wholeSnapshots; i >= 0 {
+		older := &s.snapshots.rebuilt[i]
+		older.data = producer.ShortenSnapshot(older.data, older.offset)
+	}
 }
 
 // planSnapshots removes the dropped snapshots and writes the rebuilt ones.

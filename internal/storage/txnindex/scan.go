@@ -32,7 +32,7 @@ type scanner struct {
 func (x *Index) newScanner(v View) *scanner {
 	return &scanner{
 		segments: v.Segments, activeSize: v.Segments[len(v.Segments)-1].Size(), logStart: v.LogStart,
-		open: v.Producers.OpenTxns(), snapshots: v.Snapshots.ReadOnly(), compact: v.Compact,
+		open: v.Producers.OpenTxns(), snapshots: v.Snapshots.Within(producer.OnlyTransactions()), compact: v.Compact,
 		failed: v.Failed, recorded: x.Recorded(), generation: x.generation.Load(),
 	}
 }

@@ -106,6 +106,18 @@ func (a *Account) Limit() int64 {
 	return int64(limit * math.Float64frombits(a.part.Load()))
 }
 
+// Ceiling returns how many bytes of the kind the node can hold for other nodes, or NoLimit. It is at least the Limit
+// without SetPart. Other kinds lower it later than the Limit, because the nodes that admit the state may have less of those.
+func (a *Account) Ceiling() int64 {
+	if a == nil || a.ledger.Heap() == 0 {
+		return NoLimit
+	}
+	heap := a.ledger.Heap()
+	_, reserved := a.ledger.totals()
+	left := heap/2 - (reserved - a.reserved())
+	return min(max(left, 2*heap/leastDivisor), heap/mostDivisor)
+}
+
 // Headroom returns how many bytes existing state may gain above the Limit, or 0 if there is no limit. It does not depend
 // on the other kinds.
 func (a *Account) Headroom() int64 {
