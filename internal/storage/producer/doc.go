@@ -8,7 +8,7 @@
 // When a replay meets a corrupt range that may hold a marker, the transactions that were open become unresolved. The
 // State collects what later batches show about them (UnresolvedTxn), and package txnindex decides their outcome.
 //
-// Nothing in this package takes a lock or reads a clock. The log calls it under its append lock and passes in the time.
+// A State takes no lock and reads no clock. The log calls it under its append lock and passes in the time.
 //
 // # State
 //
@@ -24,6 +24,12 @@
 //   - A producer without an open transaction expires producer.id.expiration.ms after the timestamp of its last batch,
 //     or after the broker got that batch if that is later. DeleteRecords does not change the state.
 //   - A producer that is unknown, or known only from a marker, may continue with any sequence.
+//
+// # Memory
+//
+// A Pool counts the states of all logs of a broker, evicts idle producers and rejects new ones (docs/decisions/0069). A
+// Budget applies the expiry and the Pool's limit to a state while it is built. A producer takes 80 bytes in each
+// partition after one batch, 144 with a transaction, and up to 240 after more batches.
 //
 // # Snapshots
 //
