@@ -66,7 +66,7 @@ func (p *Pool) checkRoom(id, bytes int64, by statebudget.Creator) error {
 
 // conclude records the result of an admission, and keeps a batch from overtaking one that was refused.
 func (p *Pool) conclude(s *State, from record.Producer, err error, nowMs int64) error {
-	return p.refusals.order(refusalKey{s.identity(), from.ID, from.Epoch}, from.BaseSequence, err, nowMs)
+	return p.refusals.order(refusalKey{p.identity(s), from.ID, from.Epoch}, from.BaseSequence, err, nowMs)
 }
 
 // NoteBatch records that a log has applied a batch, as the leader or as a follower.
@@ -164,12 +164,10 @@ func (r *refusals) pruneLocked(nowMs int64) {
 	}
 }
 
-var lastIdentity atomic.Uint64
-
 // identity returns a number for s. Unlike a pointer, it does not keep the state of a closed log in memory.
-func (s *State) identity() uint64 {
+func (p *Pool) identity(s *State) uint64 {
 	if s.number == 0 {
-		s.number = lastIdentity.Add(1)
+		s.number = p.lastIdentity.Add(1)
 	}
 	return s.number
 }

@@ -79,7 +79,7 @@ func (b BatchInfo) firstSequence() int32 {
 
 func (b BatchInfo) FirstOffset() int64 { return b.LastOffset - int64(b.OffsetDelta) }
 
-var noTxn = segment.Place{Offset: -1}
+func noTxn() segment.Place { return segment.Place{Offset: -1} }
 
 func (p *entry) has(f entryFlags) bool { return p.flags&f != 0 }
 
@@ -92,7 +92,7 @@ func (p *entry) bytes() int64 {
 
 func (p *entry) extend() *extension {
 	if p.more == nil {
-		p.more = &extension{txn: noTxn, newestTimestamp: p.lastTimestamp, coordinatorEpoch: -1}
+		p.more = &extension{txn: noTxn(), newestTimestamp: p.lastTimestamp, coordinatorEpoch: -1}
 	}
 	return p.more
 }
@@ -100,7 +100,7 @@ func (p *entry) extend() *extension {
 // txn returns the start of the open transaction. Its offset is -1 if there is none.
 func (p *entry) txn() segment.Place {
 	if p.more == nil {
-		return noTxn
+		return noTxn()
 	}
 	return p.more.txn
 }
@@ -144,9 +144,14 @@ func (p *entry) batch(age int8) BatchInfo {
 
 // find returns the remembered batch with exactly these sequences.
 func (p *entry) find(first, last int32) (BatchInfo, bool) {
-	for age := range p.count {
-		if b := p.batch(age); b.LastSequence == last && b.firstSequence() == first {
-			return b, true
+	if p.count > 0 && p.newestSequence == last && p.batch(0).firstSequence() == first {
+		return p.batch(0), true
+	}
+	if p.more != nil {
+		for _, b := range p.more.older {
+			if b.LastSequence == last && b.firstSequence() == first {
+				return b, true
+			}
 		}
 	}
 	return BatchInfo{}, false

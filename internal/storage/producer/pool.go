@@ -60,8 +60,9 @@ type Pool struct {
 		holders map[Holder]struct{} // those with producers
 	}
 
-	active   activeProducers
-	refusals refusals
+	active       activeProducers
+	refusals     refusals
+	lastIdentity atomic.Uint64
 
 	warnedMs atomic.Int64 // of the last eviction of recent producers
 }

@@ -24,7 +24,7 @@ type State struct {
 	hasCopies      bool    // rankCopies is due
 	budget         *Budget // nil unless the state is being built
 	evicted        *evictedSet
-	number         uint64 // see identity
+	number         uint64 // see Pool.identity
 
 	// open holds the producers with an open transaction, by first offset.
 	open []*entry
@@ -208,7 +208,7 @@ func (s *State) endTxn(p *entry, abort bool, markerOffset int64) (CompletedTxn, 
 	t := CompletedTxn{p.id, p.txn().Offset, markerOffset, abort, p.txn()}
 	i := slices.Index(s.open, p)
 	s.open = slices.Delete(s.open, i, i+1)
-	p.more.txn = noTxn
+	p.more.txn = noTxn()
 	return t, true
 }
 
