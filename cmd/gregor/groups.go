@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
@@ -47,23 +48,40 @@ offsets can be deleted only for whole topics.`,
 }
 
 func deleteNamedGroups(c *call) error {
-	if isSet(c.cmd, "regex") {
-		ids, err := groupIDs(c.ctx, c.client)
-		if err != nil {
-			return err
-		}
-		c.args, err = matching(c, "group", ids, func(id string) string { return id })
-		if err != nil {
-			return err
-		}
-		if len(c.args) == 0 {
-			return write(c, render.DeletedGroups, nil)
-		}
+	if !isSet(c.cmd, "regex") {
+		return deleteGroupsByID(c)
 	}
+	ids, listErr := groupIDs(c.ctx, c.client)
+	// A broker that cannot load all groups into its memory loads the others once some have been deleted.
+	if listErr != nil && !errors.Is(listErr, kerr.CoordinatorLoadInProgress) {
+		return listErr
+	}
+	var err error
+	c.args, err = matching(c, "group", ids, func(id string) string { return id })
+	switch {
+	case err != nil:
+		return cmp.Or(listErr, err)
+	case len(c.args) == 0 && listErr != nil:
+		return listErr
+	case len(c.args) == 0:
+		return write(c, render.DeletedGroups, nil)
+	}
+	if listErr != nil {
+		listErr = fmt.Errorf("further groups may match, so run the command again: %w", listErr)
+	}
+	return errors.Join(deleteGroupsByID(c), listErr)
+}
+
+func deleteGroupsByID(c *call) error {
 	return changeGroups(c, c.args, nil, destructive(render.Changes,
 		func(c *call) ([]admin.Change, error) {
 			list, err := c.client.PreviewDeleteGroups(c.ctx, c.args...)
-			c.args = previewed(c.args, list, func(change admin.Change, id string) bool { return change.Resource == "group "+id })
+			shown := make(map[string]bool, len(list))
+			for _, change := range list {
+				shown[change.Resource] = true
+			}
+			// Only the groups in the preview are deleted, because the others may be created during the prompt.
+			c.args = slices.DeleteFunc(slices.Clone(c.args), func(id string) bool { return !shown["group "+id] })
 			return list, err
 		},
 		show(render.DeletedGroups, func(c *call) ([]string, error) { return c.client.DeleteGroups(c.ctx, c.args...) })))

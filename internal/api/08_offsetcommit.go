@@ -10,6 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
 	"github.com/gregor-kafka/gregor/internal/support/scratch"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 )
 
 // offsetCommit stores offsets for partitions that exist. Version 0 has no generation, so its client is not treated as a
@@ -19,6 +20,7 @@ func (s *Server) offsetCommit(ctx context.Context, r *Request, req *kmsg.OffsetC
 	c := &group.CommitRequest{
 		Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Generation: req.Generation,
 		RetentionMs: req.RetentionTimeMillis, KnowsEpochs: r.Version >= 9,
+		By: statebudget.Creator{Principal: r.Caller.Principal, ClientID: r.ClientID},
 	}
 	prepareCommit(s.Metadata(), req, c, resp)
 	if len(c.Offsets) == 0 {

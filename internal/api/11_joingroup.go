@@ -39,7 +39,7 @@ func (s *Server) joinGroup(ctx context.Context, r *Request, req *kmsg.JoinGroupR
 func joinRequest(r *Request, req *kmsg.JoinGroupRequest) *group.JoinRequest {
 	j := &group.JoinRequest{
 		Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID,
-		ClientID: r.ClientID, ClientHost: clientHost(r),
+		ClientID: r.ClientID, ClientHost: clientHost(r), Principal: r.Caller.Principal,
 		SessionTimeout:   time.Duration(req.SessionTimeoutMillis) * time.Millisecond,
 		RebalanceTimeout: time.Duration(req.RebalanceTimeoutMillis) * time.Millisecond,
 		ProtocolType:     req.ProtocolType, Reason: textOf(req.Reason),

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 )
 
 // syncGroup returns a member's assignment once the group leader's assignment has been committed. Version 5 and later
@@ -24,6 +25,7 @@ func (s *Server) syncGroup(ctx context.Context, r *Request, req *kmsg.SyncGroupR
 		Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Generation: req.Generation,
 		ProtocolType: req.ProtocolType, Protocol: req.Protocol,
 		Assignments: make(map[string][]byte, len(req.GroupAssignment)),
+		By:          statebudget.Creator{Principal: r.Caller.Principal, ClientID: r.ClientID},
 	}
 	for _, a := range req.GroupAssignment {
 		q.Assignments[a.MemberID] = bytes.Clone(a.MemberAssignment) // the group retains it

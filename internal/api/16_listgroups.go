@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
 )
@@ -15,8 +16,8 @@ import (
 func (s *Server) listGroups(ctx context.Context, r *Request, req *kmsg.ListGroupsRequest) (*kmsg.ListGroupsResponse, error) {
 	resp := kmsg.NewPtrListGroupsResponse()
 	list, err := gatherAll(ctx, r, s.groupListers, func() ([]group.Listing, error) { return s.Groups.List(ctx) })
-	if err != nil {
-		resp.ErrorCode = errcode.OfGroup(err)
+	resp.ErrorCode = errcode.OfGroup(err)
+	if err != nil && err != coordinator.ErrLoading { // like Kafka up to 3.9, a loading broker lists the groups that it has loaded
 		return resp, nil
 	}
 	states, types := filterMatcher(req.StatesFilter), filterMatcher(req.TypesFilter)

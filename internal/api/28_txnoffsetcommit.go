@@ -18,6 +18,7 @@ import (
 func (s *Server) txnOffsetCommit(ctx context.Context, r *Request, req *kmsg.TxnOffsetCommitRequest) (*kmsg.TxnOffsetCommitResponse, error) {
 	c := &group.CommitRequest{
 		Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Generation: req.Generation, RetentionMs: -1, KnowsEpochs: r.Version >= 6,
+		By: statebudget.Creator{Principal: r.Caller.Principal, ClientID: r.ClientID},
 	}
 	var plain kmsg.OffsetCommitResponse
 	prepareCommit(s.Metadata(), asOffsetCommit(req), c, &plain)

@@ -58,6 +58,7 @@ func (s *Server) consumerHeartbeat(r *Request, req *kmsg.ConsumerGroupHeartbeatR
 	h := &group.HeartbeatRequest{
 		Group: req.Group, MemberID: req.MemberID, Epoch: req.MemberEpoch, InstanceID: req.InstanceID, Rack: req.RackID,
 		ClientID: r.ClientID, ClientHost: clientHost(r), Topics: req.SubscribedTopicNames, Pattern: req.SubscribedTopicRegex, Assignor: req.ServerAssignor,
+		Principal: r.Caller.Principal,
 	}
 	if s.Authorizer != nil {
 		identity := &Request{Caller: r.Caller}

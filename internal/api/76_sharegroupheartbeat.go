@@ -28,7 +28,7 @@ func (s *Server) shareGroupHeartbeat(ctx context.Context, r *Request, req *kmsg.
 		}
 		h = s.Groups.ShareHeartbeat(ctx, &group.ShareHeartbeatRequest{
 			Group: req.GroupID, MemberID: req.MemberID, Epoch: req.MemberEpoch, Rack: req.RackID,
-			ClientID: r.ClientID, ClientHost: clientHost(r), Topics: req.SubscribedTopicNames,
+			ClientID: r.ClientID, ClientHost: clientHost(r), Principal: r.Caller.Principal, Topics: req.SubscribedTopicNames,
 		})
 	}
 	if h.Err != nil {

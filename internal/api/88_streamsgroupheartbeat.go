@@ -90,7 +90,7 @@ func (s *Server) streamsHeartbeat(r *Request, req *kmsg.StreamsGroupHeartbeatReq
 		s.logDisabled(r, err)
 		return nil, err
 	}
-	h := &group.StreamsRequest{Group: req.Group, CanDescribe: r.Version >= 1, Creator: s.internalTopicCreator(r), Heartbeat: streams.Heartbeat{
+	h := &group.StreamsRequest{Group: req.Group, Principal: r.Caller.Principal, CanDescribe: r.Version >= 1, Creator: s.internalTopicCreator(r), Heartbeat: streams.Heartbeat{
 		MemberID: req.MemberID, Epoch: req.MemberEpoch, EndpointEpoch: req.EndpointInformationEpoch, InstanceID: req.InstanceID, Rack: req.RackID,
 		ClientID: r.ClientID, ClientHost: clientHost(r), ProcessID: req.ProcessID, Shutdown: req.ShutdownApplication,
 		Offsets: mapList(req.TaskOffsets, taskOffsetOf), EndOffsets: mapList(req.TaskEndOffsets, taskOffsetOf),

@@ -85,8 +85,6 @@ func (b *Broker) memoryUse() (pools []web.MemoryPool) {
 	used, limit = b.pools.ReplicaFetches.Memory()
 	add("replica_fetch", used+b.replicas.StepMemory(), limit)
 	add("coordinator_load", b.pools.CoordinatorLoads.InUse(), b.pools.CoordinatorLoads.Size())
-	used, limit = b.coordinators.Groups.IdleOffsetBytes()
-	add("idle_offsets", used, limit)
 	if s := b.registry.Status(); s.Started {
 		add("schemas", s.Used.Stored, s.Limits.Stored)
 		add("schema_cache", s.Used.Cache, s.Limits.Cache)

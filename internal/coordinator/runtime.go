@@ -144,6 +144,12 @@ func (r *Runtime[M]) Partitions() []int32 {
 	return list
 }
 
+// IsLoading reports whether the shard of a partition is loading.
+func (r *Runtime[M]) IsLoading(partition int32) bool {
+	s, err := r.shardOf(partition)
+	return err == nil && s.currentPhase() == phaseLoading
+}
+
 // ListingError returns what the error of one shard means for a request that lists the contents of all. A partition that has moved is
 // no error, because its new leader lists it. But no other broker lists a partition that this one is loading again.
 func (r *Runtime[M]) ListingError(partition int32, err error) error {

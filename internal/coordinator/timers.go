@@ -57,7 +57,7 @@ func (t *Timers[K]) First(keys ...K) (at time.Time) {
 func (t *Timers[K]) Cancel(key K) {
 	if existing, ok := t.byKey[key]; ok {
 		heap.Remove(&t.heap, existing.index)
-		delete(t.byKey, key)
+		t.forget(key)
 	}
 }
 
@@ -75,8 +75,17 @@ func (t *Timers[K]) PopDue(now time.Time) (key K, ok bool) {
 		return key, false
 	}
 	n := heap.Pop(&t.heap).(*timer[K])
-	delete(t.byKey, n.key)
+	t.forget(n.key)
 	return n.key, true
+}
+
+// forget removes a key whose timer has left the heap. It frees the room of earlier timers once most of them are gone.
+func (t *Timers[K]) forget(key K) {
+	const shrinkMin = 64
+	delete(t.byKey, key)
+	if cap(t.heap) > shrinkMin && len(t.heap) < cap(t.heap)/4 {
+		t.heap, t.byKey = append(timerHeap[K](nil), t.heap...), Shrunk(t.byKey)
+	}
 }
 
 type timerHeap[K comparable] []*timer[K]

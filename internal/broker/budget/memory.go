@@ -34,11 +34,10 @@ var (
 	UnauthenticatedShare = Share{32, 4 * mebibyte, wire.DefaultPendingBytes, wire.DefaultPendingBytes}
 	decompressionShare   = Share{32, 2 * mebibyte, record.DefaultDecompressionMemory, record.DefaultDecompressionMemory}
 	ConversionShare      = Share{32, 2 * mebibyte, api.DefaultConversionMemory, api.DefaultConversionMemory}
-	IndexPagesShare      = Share{32, mebibyte, 16 * mebibyte, 16 * mebibyte}
+	IndexPagesShare      = Share{16, mebibyte, 16 * mebibyte, 16 * mebibyte}
 	offsetMapsShare      = Share{8, 2 * mebibyte, 0, 0} // see offsetMapBytes
 	replicaFetchShare    = Share{16, 2 * mebibyte, 0, 0}
 	CoordinatorLoadShare = Share{32, mebibyte, 0, 0}
-	IdleOffsetsShare     = Share{32, mebibyte, 0, 256 * mebibyte}                                   // offsets that Kafka would have deleted
 	journalsShare        = Share{128, 64 << 10, 0, math.MaxInt64}                                   // at most 256 KiB for each log directory
 	TierCacheShare       = Share{8, 6 * mebibyte, remote.DefaultCacheSize, remote.DefaultCacheSize} // downloads add half
 	TierUploadsShare     = Share{16, 4 * mebibyte, 0, 0}

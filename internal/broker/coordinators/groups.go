@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/streams"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -40,9 +41,9 @@ func (cs *Set) groupOptions() group.Options {
 		OffsetsRetention: func() time.Duration {
 			return min(time.Duration(cs.opts.Settings.Now().Long("offsets.retention.minutes")), config.Never/time.Minute) * time.Minute
 		},
-		KeepsUnread:        func() bool { return !cs.opts.Settings.Now().IsSet("offsets.retention.minutes") },
-		IdleOffsetBytesMax: func() int64 { return budget.IdleOffsetsShare.Of(cs.opts.Pools.Heap()) },
-		LogRanges:          cs.readLogRanges,
+		KeepsUnread: func() bool { return !cs.opts.Settings.Now().IsSet("offsets.retention.minutes") },
+		Memory:      cs.opts.Pools.State.Account(statebudget.Groups),
+		LogRanges:   cs.readLogRanges,
 		Random: func(partition int32) io.Reader {
 			return cs.opts.Env.Random(fmt.Sprintf("members in partition %d", partition))
 		},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -54,11 +55,11 @@ func (c *Client) PreviewDeleteTopics(ctx context.Context, names ...string) (list
 func (c *Client) PreviewDeleteGroups(ctx context.Context, ids ...string) (list []Change, err error) {
 	groups, listErr := c.ListGroups(ctx)
 	for _, id := range ids {
-		i := slices.IndexFunc(groups, func(g Group) bool { return g.Group == id })
-		if i < 0 && listErr != nil {
+		i, exists := slices.BinarySearchFunc(groups, id, func(g Group, id string) int { return strings.Compare(g.Group, id) })
+		if !exists && listErr != nil {
 			return nil, listErr
 		}
-		if i < 0 {
+		if !exists {
 			err = errors.Join(err, AbsentError(fmt.Sprintf("group %q does not exist", id)))
 			continue
 		}

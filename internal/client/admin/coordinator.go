@@ -178,7 +178,8 @@ func (c *Client) groupConfigs(ctx context.Context, id string) (map[string]string
 
 // PingCoordinators returns an error unless the coordinators of the groups respond.
 func (c *Client) PingCoordinators(ctx context.Context, groups ...string) error {
-	for _, id := range groups {
+	const pingedMax = 200 // enough to reach every coordinator, without a request for each of many thousand groups
+	for _, id := range groups[:min(len(groups), pingedMax)] {
 		if _, err := c.group(ctx, id); Recoverable(err) {
 			return err
 		}

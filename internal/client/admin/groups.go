@@ -513,13 +513,22 @@ func (p *GroupPartition) offsetIn(offsets kadm.ListedOffsets) int64 {
 
 // DeleteGroups deletes empty groups with their offsets, and returns the IDs of those it deleted.
 func (c *Client) DeleteGroups(ctx context.Context, ids ...string) (deleted []string, _ error) {
-	responses, err := c.adm().DeleteGroups(ctx, ids...)
-	for _, r := range responses.Sorted() {
-		if r.Err != nil {
-			err = errors.Join(err, fmt.Errorf("group %q: %w", r.Group, r.Err))
-		} else {
-			deleted = append(deleted, r.Group)
+	const groupsPerRequest = 1000 // a broker with little memory rejects a request with all of its groups
+	var failures []error
+	for chunk := range slices.Chunk(slices.Compact(slices.Sorted(slices.Values(ids))), groupsPerRequest) {
+		responses, err := c.adm().DeleteGroups(ctx, chunk...)
+		failures = append(failures, err)
+		for _, r := range responses.Sorted() {
+			if r.Err != nil {
+				failures = append(failures, fmt.Errorf("group %q: %w", r.Group, r.Err))
+			} else {
+				deleted = append(deleted, r.Group)
+			}
+		}
+		if ctx.Err() != nil {
+			return deleted, cmp.Or(errors.Join(failures...), ctx.Err())
 		}
 	}
+	err := errors.Join(failures...)
 	return deleted, err
 }

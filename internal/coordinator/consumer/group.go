@@ -29,6 +29,7 @@ type Group struct {
 	reconciled counts[int32]     // Stable members, by epoch
 	classic    int
 	protocols  counts[string] // classic members that support each protocol
+	bytes      int64          // the memory of members and resolved
 }
 
 // epochs holds the state that belongs to the group as a whole and not to a member.
@@ -158,6 +159,7 @@ func (g *Group) put(id string, m *Member) {
 }
 
 func (g *Group) count(m *Member, n int, withMetadata bool) {
+	g.bytes += int64(n) * m.bytes()
 	for _, s := range slices.Concat(m.Assigned, m.Revoking) {
 		g.holders.add(s.Partition, n)
 	}
@@ -167,6 +169,7 @@ func (g *Group) count(m *Member, n int, withMetadata bool) {
 	if !withMetadata {
 		return
 	}
+	g.bytes += int64(n) * m.Metadata.bytes()
 	g.countTopics(m.Topics, n)
 	if m.Pattern != "" {
 		g.patterns.add(m.Pattern, n)
@@ -205,6 +208,7 @@ func (g *Group) countTopics(names []string, n int) {
 
 // resolve stores r as the matches of a pattern. A nil r marks the pattern as unresolved.
 func (g *Group) resolve(pattern string, r *Resolved) {
+	g.bytes += r.bytes(pattern) - g.resolved[pattern].bytes(pattern)
 	g.countTopics(g.matches(pattern), -1)
 	delete(g.resolved, pattern)
 	if r != nil {

@@ -96,7 +96,7 @@ func (g *group) followsSource(img *metadata.Image, name string) bool {
 
 // logStartOffset returns the offset of a group that has yet to read an added partition.
 func logStartOffset(t *metadata.Topic, partition, known int32) *offset {
-	return &offset{partition: partition, leaderEpoch: noEpoch, topicID: t.ID, expiresMs: noExpiry, knownPartitions: known, atLogStart: true}
+	return &offset{partition: partition, leaderEpoch: noEpoch, topicID: t.ID, knownPartitions: known, atLogStart: true}
 }
 
 // knownToMembers returns the first added partition that is new to the members of a group without offsets of the topic.
@@ -199,7 +199,8 @@ func (s *Shard) firstOffsets(g *group, grown []*metadata.Topic, nowMs int64) (li
 			continue
 		}
 		o := logStartOffset(t, first, first)
-		o.committedMs, o.members = nowMs, g.memberSet()
+		o.committedMs = nowMs
+		o.setMembers(g.memberSet())
 		list = append(list, topicOffset{t.Name, o})
 	}
 	return list
@@ -244,7 +245,8 @@ func (s *Shard) remainingOffsets(g *group, img *metadata.Image, t *metadata.Topi
 			continue
 		}
 		v := *o
-		v.knownPartitions, v.expiresMs = count, noExpiry // the record version that has an expiry time has no tagged fields
+		v.knownPartitions = count
+		v.setExpiry(noExpiry) // the record version that has an expiry time has no tagged fields
 		v.committedMs = cmp.Or(v.committedMs, nowMs)
 		list = append(list, topicOffset{t.Name, &v})
 	}

@@ -100,7 +100,7 @@ func (s *Shard) Describe(id string) Description {
 // run exclusively, so that no offset commit is in flight.
 func (s *Shard) Delete(step *coordinator.Step, ids []string, reply func(errs []error)) {
 	errs := make([]error, len(ids))
-	open := len(ids)
+	open, seen := len(ids), make(map[string]bool, len(ids))
 	for i, id := range ids {
 		done := func(_ *coordinator.Step, err error) {
 			errs[i] = err
@@ -110,7 +110,7 @@ func (s *Shard) Delete(step *coordinator.Step, ids []string, reply func(errs []e
 			}
 		}
 		switch g := s.groups[id]; {
-		case g == nil, slices.Contains(ids[:i], id):
+		case g == nil, seen[id]:
 			done(step, ErrGroupIDNotFound)
 		case g.currentState() != Empty:
 			done(step, ErrNonEmptyGroup)
@@ -119,6 +119,7 @@ func (s *Shard) Delete(step *coordinator.Step, ids []string, reply func(errs []e
 		default:
 			s.deleteGroup(step, g, done)
 		}
+		seen[id] = true
 	}
 }
 

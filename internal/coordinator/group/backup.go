@@ -69,11 +69,9 @@ func (s *Shard) backup() (groups backup.Groups) {
 // because the restored log may lack the record that the group read last. Unless expires is set, the offset stays
 // until the group commits another one or is deleted.
 func RestoredOffset(group, topic string, o backup.Offset, nowMs int64, expires bool) coordinator.Record {
-	expiresMs := int64(math.MaxInt64)
-	if expires {
-		expiresMs = noExpiry
+	v := &offset{offset: o.Offset, leaderEpoch: noEpoch, metadata: string(o.Metadata), topicID: uuid.UUID(o.TopicID), committedMs: nowMs}
+	if !expires {
+		v.setExpiry(math.MaxInt64)
 	}
-	return offsetRecord(group, topic, o.Partition, &offset{
-		offset: o.Offset, leaderEpoch: noEpoch, metadata: string(o.Metadata), topicID: uuid.UUID(o.TopicID), committedMs: nowMs, expiresMs: expiresMs,
-	})
+	return offsetRecord(group, topic, o.Partition, v)
 }

@@ -41,6 +41,7 @@ func (classicGroup) timerDue(s *Shard, step *coordinator.Step, g *group, key tim
 	case timerSession:
 		s.sessionDue(step, g, key.member)
 	}
+	s.recount(g)
 	return false
 }
 
@@ -122,7 +123,7 @@ func (c classicGroup) expiryBase() (since func(*offset) age, ok bool) {
 	case g.isSimple():
 		return sinceCommit, true
 	case g.state == Empty && g.since >= 0:
-		return func(o *offset) age { return age{g.since, o.expiresMs} }, true
+		return func(o *offset) age { return age{g.since, o.expiresMs()} }, true
 	case g.state == Empty, g.state == Stable && g.isConsumer():
 		return sinceCommit, true
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 )
 
 // This file serves the members of a consumer group that use the classic protocol. The coordinator treats the JoinGroup
@@ -40,6 +41,7 @@ func (s *Shard) classicMemberJoin(step *coordinator.Step, g *group, r *JoinReque
 		return
 	}
 	change, replaced, epoch := s.beginChange(step, g), g.consumer().instance(r.InstanceID), g.consumer().Epoch
+	change.by = statebudget.Creator{Principal: r.Principal, ClientID: r.ClientID}
 	m := g.consumer().Member(id)
 	if m == nil {
 		m = change.joiningMember(id, r.InstanceID)

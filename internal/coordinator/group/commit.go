@@ -6,6 +6,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
@@ -25,6 +26,7 @@ type CommitRequest struct {
 	KnowsEpochs bool
 	// Transaction, if not nil, keeps the offsets pending until the transaction's marker is written.
 	Transaction *coordinator.InTransaction
+	By          statebudget.Creator
 }
 
 // A CommitOffset is the position at which the group resumes consuming a partition.
@@ -49,13 +51,25 @@ func (s *Shard) Commit(step *coordinator.Step, r *CommitRequest, reply func(errs
 		return
 	}
 	errs := make([]error, len(r.Offsets))
+	for i := range r.Offsets {
+		if len(r.Offsets[i].Metadata) > s.cfg.OffsetMetadataMax {
+			errs[i], r.Offsets[i].Metadata = ErrOffsetMetadataTooLarge, ""
+		}
+	}
+	reserved, err := s.admitCommit(g, r, errs)
+	if err != nil {
+		reply(nil, err)
+		return
+	}
 	c := s.encodeCommit(g, r, step.NowMs(), errs)
 	if len(c.records) == 0 {
 		reply(errs, nil)
 		return
 	}
+	s.count(reserved) // so that the commits of one batch are not all admitted to the same room
 	step.Writes = append(step.Writes, coordinator.Write{Records: c.records, Transaction: r.Transaction, Done: func(_ *coordinator.Step, first int64, err error) {
 		defer c.release()
+		s.count(-reserved)
 		if err != nil {
 			reply(nil, &AppendError{r.Group, err})
 			return
@@ -78,7 +92,7 @@ func (c encodedCommit) release() {
 	pools.bytes.Put(c.bytes)
 }
 
-// encodeCommit encodes the offsets of r, and sets errs for those that it rejects. g may be nil.
+// encodeCommit encodes the offsets of r, except those that have an error in errs. g may be nil.
 func (s *Shard) encodeCommit(g *group, r *CommitRequest, nowMs int64, errs []error) encodedCommit {
 	size := 0
 	for i := range r.Offsets {
@@ -91,8 +105,7 @@ func (s *Shard) encodeCommit(g *group, r *CommitRequest, nowMs int64, errs []err
 		if i == 0 || c.Topic != r.Offsets[i-1].Topic {
 			known = s.knownPartitionsOfCommit(g, c.Topic)
 		}
-		if len(c.Metadata) > s.cfg.OffsetMetadataMax {
-			errs[i] = ErrOffsetMetadataTooLarge
+		if errs[i] != nil {
 			continue
 		}
 		values[i] = *c.value(nowMs, r.RetentionMs)
@@ -120,10 +133,10 @@ func (s *Shard) WriteMarker(step *coordinator.Step, m coordinator.Marker, reply 
 func (c *CommitOffset) value(nowMs int64, retentionMs int64) *offset {
 	v := &offset{
 		offset: c.Offset, leaderEpoch: c.LeaderEpoch, metadata: c.Metadata, topicID: c.TopicID,
-		committedMs: nowMs, expiresMs: noExpiry,
+		committedMs: nowMs,
 	}
 	if retentionMs >= 0 {
-		v.expiresMs = nowMs + min(retentionMs, math.MaxInt64-nowMs)
+		v.setExpiry(nowMs + min(retentionMs, math.MaxInt64-nowMs))
 	}
 	return v
 }

@@ -239,6 +239,7 @@ func (c *consumerModel) read(t *rapid.T) map[consumer.Partition]string {
 }
 
 func (c *consumerModel) check(t *rapid.T) {
+	c.checkFootprints(t)
 	if len(c.held) > 0 {
 		return
 	}

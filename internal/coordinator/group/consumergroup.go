@@ -6,6 +6,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 )
 
 // A consumerGroup is the membership of a group that uses the consumer protocol (KIP-848).
@@ -67,6 +68,7 @@ type pendingChange struct {
 	g        *group
 	creates  bool // the group was not a consumer group before this change
 	settings Settings
+	by       statebudget.Creator
 }
 
 // beginChange starts a change, and makes g a consumer group if it is not one yet. The caller must write or undo the
@@ -83,7 +85,7 @@ func (s *Shard) beginChange(step *coordinator.Step, g *group) *pendingChange {
 func (change *pendingChange) applied() appliedChange {
 	return appliedChange{
 		g: change.g, creates: change.creates, undoer: change.Change,
-		records: change.Records, removed: change.Removed, epoch: change.g.consumer().Epoch, reason: change.Reason,
+		records: change.Records, removed: change.Removed, epoch: change.g.consumer().Epoch, reason: change.Reason, by: change.by,
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/metrics"
 	"github.com/gregor-kafka/gregor/internal/support/random"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
@@ -44,8 +45,10 @@ type Options struct {
 	// OffsetsRetention, if not nil, replaces Config.OffsetsRetention. In a restored cluster the value depends on the metadata.
 	OffsetsRetention func() time.Duration
 	// KeepsUnread reports whether offsets outlast that period while their group would otherwise skip records. Nil means no.
-	KeepsUnread        func() bool
-	IdleOffsetBytesMax func() int64 // limits the memory of those offsets
+	KeepsUnread func() bool
+
+	// Memory counts and limits the memory of all groups; see accounting.go and admission.go. Nil means no limit.
+	Memory *statebudget.Account
 
 	// LogRanges stores the offsets that the leaders return before ctx ends. It may be called concurrently. If it is nil,
 	// no offset is known.
@@ -72,6 +75,9 @@ type shared struct {
 	markers        pendingMarkers
 	outages        outages
 	idleMemory     idleMemory
+	overdraft      atomic.Int64 // the sum of footprint.overdraft
+	reclaimedAtMs  atomic.Int64 // when the shards were last asked to delete idle state
+	reclaimAll     func()       // asks them; it does not wait
 	rebalanceTimes metrics.Histogram
 }
 
@@ -101,7 +107,9 @@ func New(o Options) *Coordinator {
 	c := &Coordinator{o: &shared{Options: o, resolvers: make(chan struct{}, resolversMax)}}
 	c.runtime = coordinator.New(coordinator.Options[*Shard]{
 		Topic: topic.ConsumerOffsets, Log: o.Log, New: c.newShard, Now: o.Now, MaxBatch: o.MaxBatch, Codec: o.Codec, Logger: o.Logger,
+		Memory: o.Memory,
 	})
+	c.o.reclaimAll = c.reclaimAll
 	return c
 }
 
@@ -302,6 +310,9 @@ func (c *Coordinator) Fetch(ctx context.Context, r *FetchRequest) (Fetched, erro
 	rejection, err := callGroup(ctx, c, r.Group, readMode, func(s *Shard, step *coordinator.Step, reply func(error)) {
 		rejection := s.checkFetch(r)
 		if !step.Postpone(rejection != nil || s.awaitsMarker(s.groups[r.Group])) {
+			if r.Topics != nil && s.groups[r.Group] == nil {
+				s.expect(r.Group)
+			}
 			fetched = s.Fetch(r)
 			reply(rejection)
 		}
@@ -324,20 +335,25 @@ func (c *Coordinator) DescribeConsumer(ctx context.Context, group string) Consum
 }
 
 // List returns the groups of all partitions that this broker leads. If it returns an error, the list is incomplete.
-func (c *Coordinator) List(ctx context.Context) ([]Listing, error) {
-	var list []Listing
+// With ErrLoading it has the groups of all loaded partitions, whose deletion makes room for one that does not fit into memory.
+func (c *Coordinator) List(ctx context.Context) (list []Listing, loading error) {
 	for _, p := range c.runtime.Partitions() {
+		if loading != nil && c.runtime.IsLoading(p) { // the request has already waited for another one
+			continue
+		}
 		part, err := call(ctx, c, p, readMode, func(s *Shard, step *coordinator.Step, reply func([]Listing)) {
 			if !step.Postpone(s.isAheadOfLog()) {
 				reply(s.List())
 			}
 		})
-		if err := c.runtime.ListingError(p, err); err != nil {
+		if err := c.runtime.ListingError(p, err); err == coordinator.ErrLoading {
+			loading = err
+		} else if err != nil {
 			return list, err
 		}
 		list = append(list, part...)
 	}
-	return list, nil
+	return list, loading
 }
 
 // Describe handles DescribeGroups for one group.

@@ -144,6 +144,16 @@ func (c *Coordinator) Copy(ctx context.Context, shard int32, requests []CopyRequ
 				}
 				list, deleted, results[i].TakenOver = s.admitCopies(step.NowMs(), r, mirrored)
 			}
+			var reserved int64
+			if len(list) > 0 {
+				more := s.commitGrowth(s.groups[r.Group], r.Group, r.Offsets, false)
+				if results[i].Err = s.admit(s.groups[r.Group], more); results[i].Err == nil {
+					reserved = more.bytes
+				} else {
+					list = nil
+				}
+			}
+			s.count(reserved)
 			done := func(_ *coordinator.Step, err error) {
 				results[i].Err = cmp.Or(results[i].Err, err)
 				open--
@@ -151,7 +161,10 @@ func (c *Coordinator) Copy(ctx context.Context, shard int32, requests []CopyRequ
 					reply(results)
 				}
 			}
-			s.writeOffsets(step, r.Group, list, done)
+			s.writeOffsets(step, r.Group, list, func(step *coordinator.Step, err error) {
+				s.count(-reserved)
+				done(step, err)
+			})
 			s.deleteOffsets(step, s.groups[r.Group], deleted, done)
 		}
 	})

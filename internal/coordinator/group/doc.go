@@ -58,6 +58,11 @@
 //     member with a waiting request does not expire, except that a new member waits at most five minutes for its first
 //     generation.
 //
+// # Memory
+//
+// accounting.go counts the memory of all groups, admission.go decides which requests may add to it, and idle.go deletes
+// what may give way.
+//
 // # Performance
 //
 // A group coordinator indexes its groups by topic, so deleting a topic visits only the groups that have offsets of it.

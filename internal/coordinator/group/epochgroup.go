@@ -7,6 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -74,6 +75,9 @@ type appliedChange struct {
 	removed []string // IDs of the removed members, whose timers are canceled on commit
 	epoch   int32    // the group epoch after the change
 	reason  string   // why the group epoch was bumped; "" if it was not
+
+	by     statebudget.Creator // the client that has asked for the change, if any
+	exempt bool                // the change is written even if the memory is full
 }
 
 // undo reverts a change whose records are not written.
@@ -83,15 +87,27 @@ func (s *Shard) undo(c appliedChange) {
 		c.g.becomeClassic()
 		s.removeIfUnused(c.g)
 	}
+	s.recount(c.g)
 }
 
 // write writes the records of a change to m, in one batch. It calls done once this change and all earlier ones are
-// committed or undone. In an early step, it undoes a change that has records, and postpones the step without calling done.
+// committed or undone, or at once if there is no memory for the change.
+// In an early step, it undoes a change that has records, and postpones the step without calling done.
 func (s *Shard) write(step *coordinator.Step, m epochMembership, c appliedChange, done writeCallback) {
 	needsCommit := len(c.records) > 0 || m.base().inFlight > 0
-	switch {
-	case step.Postpone(needsCommit):
+	if step.Postpone(needsCommit) {
 		s.undo(c)
+		return
+	}
+	if err := s.admitChange(m, c); err != nil {
+		s.undo(c)
+		done(step, err)
+		return
+	}
+	if len(c.records) > 0 || m.bytes() != c.g.footprint.membership {
+		s.recount(c.g)
+	}
+	switch {
 	case !needsCommit:
 		done(step, nil)
 	case !coordinator.Fits(c.records, s.o.Codec, s.o.MaxBatch()): // checked here, so that the failure does not roll back other writes
@@ -133,6 +149,7 @@ func (s *Shard) changeCommitted(step *coordinator.Step, m epochMembership, c app
 	if state == Stable || state == Empty {
 		s.recordRebalanceEnd(step, c.g)
 	}
+	s.recount(c.g)
 }
 
 // restartSession restarts the session timer of a member.

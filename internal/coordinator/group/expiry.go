@@ -2,6 +2,7 @@ package group
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"maps"
 	"slices"
@@ -17,6 +18,9 @@ import (
 
 // tombstoneBytes limits the size of one write of tombstones. The batch size limit applies if it is lower.
 const tombstoneBytes = 256 << 10
+
+// recordBytes is the memory of a coordinator.Record without its key and value.
+const recordBytes = 48
 
 func (s *Shard) tombstonesPerWrite(g *group) int {
 	return max(1, min(tombstoneBytes, s.o.MaxBatch()-record.HeaderSize)/(len(g.id)+topic.NameLengthMax+64))
@@ -72,7 +76,7 @@ func hasPartition(t *metadata.Topic, index int32) bool {
 	return t != nil && index >= 0 && int(index) < len(t.Partitions)
 }
 
-// expire deletes expired offsets, the idle offsets that exceed their memory, and empty groups that have no offsets left.
+// expire deletes expired offsets and empty groups that have no offsets left, and lists the idle offsets.
 func (s *Shard) expire(step *coordinator.Step) {
 	if s.o.Holds.Stops(hold.TrustClock, topic.ConsumerOffsets) {
 		return
@@ -83,26 +87,21 @@ func (s *Shard) expire(step *coordinator.Step) {
 		g := s.groups[id]
 		s.releaseCopies(step, g, mirrored)
 		list := s.pastRetention(g, step.NowMs(), mirrored)
-		if expired := s.withoutIdle(g, list); len(expired) < len(list) {
+		expired := s.withoutIdle(g, list)
+		if len(expired) < len(list) {
 			idle = append(idle, describeIdle(g, list))
-		} else {
-			s.deleteExpired(step, g, expired)
+		}
+		s.deleteExpired(step, g, expired)
+		s.recount(g) // shrinks a group that has lost many offsets
+		if !s.isFull() {
+			s.setOverdraft(g, 0)
 		}
 	}
-	slices.SortFunc(idle, oldestFirst)
-	keepFromMs := s.o.idleMemory.update(s, idle, s.o.idleOffsetBytesMax())
-	s.evictable = []idleGroup{}
-	for _, g := range idle {
-		list := s.pastRetention(g.group, step.NowMs(), mirrored)
-		if g.sinceMs < keepFromMs {
-			s.logEviction(g, "memory")
-			s.deleteExpired(step, g.group, list)
-			continue
-		}
-		s.deleteExpired(step, g.group, s.withoutIdle(g.group, list))
-		if g.isWhole {
-			s.evictable = append(s.evictable, g)
-		}
+	s.setIdle(idle)
+	s.reportIdle()
+	if s.isShort() {
+		s.reclaimSoon()
+		s.reclaimIfShort()
 	}
 }
 
@@ -155,7 +154,7 @@ func (s *Shard) withoutIdle(g *group, pastRetention []partition) (expired []part
 		t := img.Topic(name)
 		isKept := slices.ContainsFunc(g.offsetsOf(img, name), func(o *offset) bool { return s.holdsPlace(t, o) })
 		for _, p := range list {
-			hasOwnRetention := g.offsets.get(name, p.index).expiresMs != noExpiry // its client has asked for one
+			hasOwnRetention := g.offsets.get(name, p.index).expiresMs() != noExpiry // its client has asked for one
 			if !isKept || hasOwnRetention {
 				expired = append(expired, p)
 			}
@@ -191,7 +190,7 @@ func (s *Shard) holdsPlace(t *metadata.Topic, o *offset) bool {
 // warnOnError returns a callback that logs msg if the write failed.
 func (s *Shard) warnOnError(g *group, msg string) writeCallback {
 	return func(_ *coordinator.Step, err error) {
-		if err != nil {
+		if err != nil && !errors.Is(err, ErrMemoryFull) { // admit has logged that
 			s.log.Warn(msg, "group", g.id, "err", err)
 		}
 	}
@@ -255,7 +254,7 @@ func retentionAge(since func(*offset) age, o *offset) age {
 }
 
 // sinceCommit starts the retention period of an offset at its commit.
-func sinceCommit(o *offset) age { return age{o.committedMs, o.expiresMs} }
+func sinceCommit(o *offset) age { return age{o.committedMs, o.expiresMs()} }
 
 func (a age) isExpired(nowMs, retentionMs int64) bool {
 	if a.expiresMs != noExpiry {
@@ -271,12 +270,26 @@ func (s *Shard) deleteOffsets(step *coordinator.Step, g *group, list []partition
 		done(step, nil)
 		return
 	}
-	chunk := list[:min(len(list), s.tombstonesPerWrite(g))]
-	var records []coordinator.Record
-	for _, p := range chunk {
-		records = append(records, offsetTombstone(g.id, p.topic, p.index))
+	// A tombstone is larger than its offset, and all shards may delete all their offsets at the same time.
+	if s.tombstoneBytes > max(tombstoneBytes/4, s.bytes/8) {
+		step.Write(nil, func(step *coordinator.Step, _ int64, err error) {
+			if err != nil {
+				done(step, g.appendError(err))
+				return
+			}
+			s.deleteOffsets(step, g, list, done)
+		})
+		return
 	}
+	chunk := list[:min(len(list), s.tombstonesPerWrite(g))]
+	records, bytes := make([]coordinator.Record, len(chunk)), int64(0)
+	for i, p := range chunk {
+		records[i] = offsetTombstone(g.id, p.topic, p.index)
+		bytes += int64(recordBytes + len(records[i].Key))
+	}
+	s.tombstoneBytes += bytes
 	step.Write(records, func(step *coordinator.Step, _ int64, err error) {
+		s.tombstoneBytes -= bytes
 		if err != nil {
 			done(step, g.appendError(err))
 			return

@@ -21,7 +21,7 @@ func TestExpiryBase(t *testing.T) {
 		}
 		got := int64(-1)
 		if age, ok := g.expiryBase(); ok {
-			got = age(&offset{committedMs: 5, expiresMs: noExpiry}).sinceMs
+			got = age(&offset{committedMs: 5}).sinceMs
 		}
 		if got != want {
 			t.Errorf("%v since %d, protocol type %q: got %d, want %d", state, since, protocolType, got, want)
@@ -45,8 +45,8 @@ func TestExpiryIsLogged(t *testing.T) {
 	s := replayed()
 	s.log = slog.New(slog.NewTextHandler(&log, nil))
 	now := time.UnixMilli(1000).Add(s.cfg.OffsetsRetention)
-	s.putOffset(s.groupFor("old"), "t", 0, &offset{committedMs: 1000, expiresMs: noExpiry})
-	s.putOffset(s.groupFor("new"), "t", 0, &offset{committedMs: 1001, expiresMs: noExpiry})
+	s.putOffset(s.groupFor("old"), "t", 0, &offset{committedMs: 1000})
+	s.putOffset(s.groupFor("new"), "t", 0, &offset{committedMs: 1001})
 	s.expire(&coordinator.Step{Now: now})
 	if got := log.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "group=old count=1") {
 		t.Errorf("got %s", got)

@@ -61,7 +61,10 @@ func (s *Shard) recordRebalanceStart(step *coordinator.Step, g *group, epoch int
 	s.log.Info("group started a rebalance", "group", g.id, "epoch", epoch, "reason", reason)
 	s.scheduleTakeover(step, g)
 	g.rebalanceCount++
-	g.rebalances = append(g.rebalances[max(0, len(g.rebalances)+1-rebalancesKept):], Rebalance{Began: step.Now, Epoch: epoch, Reason: reason})
+	if n := len(g.rebalances); n == rebalancesKept || n > 0 && s.isFull() { // no request is rejected for this list, so it must not grow then
+		g.rebalances = slices.Delete(g.rebalances, 0, 1)
+	}
+	g.rebalances = append(g.rebalances, Rebalance{Began: step.Now, Epoch: epoch, Reason: reason})
 	g.rebalanceStart = cmp.Or(g.rebalanceStart, step.Now)
 }
 

@@ -48,6 +48,8 @@ type group struct {
 	rebalances     []Rebalance
 	rebalanceCount int
 	rebalanceStart time.Time // when the current rebalance began; zero if there is none
+
+	footprint footprint
 }
 
 // classic is the state of a classic group.
@@ -70,6 +72,7 @@ type classic struct {
 
 	// pendingJoinMembers holds the member IDs returned with MEMBER_ID_REQUIRED whose clients have not rejoined yet.
 	pendingJoinMembers map[string]struct{}
+	pendingJoinBytes   int64 // their memory
 	// pendingSyncMembers holds the members that have received the new generation and have not sent SyncGroup yet.
 	pendingSyncMembers map[string]struct{}
 
@@ -124,7 +127,28 @@ func (g *group) add(m *member) {
 	if m.isStatic() {
 		g.static[*m.instanceID] = m
 	}
-	delete(g.pendingJoinMembers, m.id)
+	g.removePendingJoin(m.id)
+}
+
+// addPendingJoin stores a member ID that is returned with MEMBER_ID_REQUIRED.
+func (g *group) addPendingJoin(id string) {
+	if g.pendingJoinMembers == nil {
+		g.pendingJoinMembers = map[string]struct{}{}
+	}
+	g.removePendingJoin(id)
+	g.pendingJoinMembers[id] = struct{}{}
+	g.pendingJoinBytes += pendingBytes(id)
+}
+
+func (g *group) removePendingJoin(id string) {
+	if _, isPending := g.pendingJoinMembers[id]; !isPending {
+		return
+	}
+	delete(g.pendingJoinMembers, id)
+	g.pendingJoinBytes -= pendingBytes(id)
+	if len(g.pendingJoinMembers) == 0 {
+		g.pendingJoinMembers = nil
+	}
 }
 
 // remove removes m. If m was the leader, the oldest remaining member becomes the leader.

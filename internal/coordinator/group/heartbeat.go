@@ -10,6 +10,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
+	"github.com/gregor-kafka/gregor/internal/support/security"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 )
 
 // A HeartbeatRequest is a ConsumerGroupHeartbeat request. A nil field is unchanged since the previous heartbeat. The
@@ -21,6 +23,7 @@ type HeartbeatRequest struct {
 	InstanceID, Rack *string
 	ClientID         string
 	ClientHost       string
+	Principal        security.Principal
 	RebalanceTimeout *time.Duration
 	Topics           []string
 	Pattern          *string
@@ -126,6 +129,7 @@ func (s *Shard) ConsumerHeartbeat(step *coordinator.Step, r *HeartbeatRequest, r
 }
 
 func (s *Shard) applyHeartbeat(step *coordinator.Step, change *pendingChange, r *HeartbeatRequest, reply func(HeartbeatResponse)) {
+	change.by = statebudget.Creator{Principal: r.Principal, ClientID: r.ClientID}
 	before, err := s.heartbeatMember(change, r)
 	if err == nil && r.badPattern != nil {
 		err = fmt.Errorf("%w: %.200v", ErrInvalidRegularExpression, r.badPattern)

@@ -11,19 +11,21 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/hold"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // An idle offset is past Kafka's retention period, and is kept because its group would otherwise skip records
-// (expiry.go). Idle offsets must cost nothing that Kafka would grant. So they are evicted, oldest first, when they
-// exceed their share of the memory, and when a new group would exceed gregor.groups.max.
+// (expiry.go). Idle offsets must cost nothing that Kafka would grant. So they are evicted, oldest first, when the groups
+// are short of memory, and when a new group would exceed gregor.groups.max. Groups without members and offsets go before
+// them, because nothing is lost with those. No other offset is ever evicted.
 
-// The estimated memory of a group without members, of each of its topics and of each offset, without their strings.
-const (
-	idleGroupBytes  = 640
-	idleTopicBytes  = 256
-	idleOffsetBytes = 112
-)
+// idleBytesMax limits the idle state of a broker that has no memory limit.
+const idleBytesMax = 256 << 20
+
+// reclaimDelay is the time from the request to free memory until the evictions. All shards report their idle state in
+// between, so that the oldest goes first. It is also the least time between two requests.
+const reclaimDelay = time.Second
 
 // An idleGroup is a group that has idle offsets.
 type idleGroup struct {
@@ -38,14 +40,14 @@ func describeIdle(g *group, list []partition) idleGroup {
 	since, _ := g.expiryBase()
 	idle := idleGroup{group: g, isWhole: len(list) == g.offsets.count() && g.isAbandoned()}
 	if idle.isWhole {
-		idle.bytes = int64(idleGroupBytes + len(g.id))
+		idle.bytes = g.footprint.recounted + offsetTableBytes
 	}
 	for i, p := range list {
 		o := g.offsets.get(p.topic, p.index)
 		idle.sinceMs = max(idle.sinceMs, retentionAge(since, o).sinceMs)
-		idle.bytes += int64(idleOffsetBytes + len(o.metadata))
+		idle.bytes += o.bytes()
 		if i == 0 || list[i-1].topic != p.topic {
-			idle.bytes += int64(idleTopicBytes + len(p.topic))
+			idle.bytes += topicEntryBytes(p.topic)
 		}
 	}
 	return idle
@@ -59,14 +61,17 @@ func oldestFirst(a, b idleGroup) int {
 // the average shard. Its methods may be called concurrently.
 type idleMemory struct {
 	mu      sync.Mutex
-	byShard map[*Shard][]idleSum // as of the shard's last expiry; oldest first
+	byShard map[*Shard][]idleSum // as of the shard's last report; oldest first
+
+	keepFromMs int64     // the last result of keepFrom
+	decidedAt  time.Time // when it was computed
 }
 
 // An idleSum is the memory of one idle group, and of all in its shard that became idle later.
 type idleSum struct{ sinceMs, bytes int64 }
 
-// update replaces the idle groups of a shard, which must be sorted. It returns the earliest sinceMs that fits the limit.
-func (m *idleMemory) update(s *Shard, idle []idleGroup, limit int64) (keepFromMs int64) {
+// update replaces the idle groups of a shard, which must be sorted, and reports the idle state of all shards to the account.
+func (m *idleMemory) update(s *Shard, idle []idleGroup, account *statebudget.Account) {
 	sums, total := make([]idleSum, len(idle)), int64(0)
 	for i, g := range slices.Backward(idle) {
 		total += g.bytes
@@ -78,6 +83,21 @@ func (m *idleMemory) update(s *Shard, idle []idleGroup, limit int64) (keepFromMs
 		m.byShard = map[*Shard][]idleSum{}
 	}
 	m.byShard[s] = sums
+	if len(sums) == 0 {
+		delete(m.byShard, s)
+	}
+	account.SetIdle(m.bytesFromLocked(0))
+}
+
+// keepFrom returns the earliest sinceMs of the idle groups that may stay if excess bytes must go. All shards of one round
+// get the same result, because the excess still includes what other shards are deleting.
+func (m *idleMemory) keepFrom(now time.Time, excess int64) int64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if now.Sub(m.decidedAt).Abs() < reclaimDelay/2 {
+		return m.keepFromMs
+	}
+	limit := max(m.bytesFromLocked(0)-excess, 0)
 	low, high := int64(0), int64(math.MaxInt64)
 	for low < high {
 		if middle := low + (high-low)/2; m.bytesFromLocked(middle) <= limit {
@@ -86,7 +106,7 @@ func (m *idleMemory) update(s *Shard, idle []idleGroup, limit int64) (keepFromMs
 			low = middle + 1
 		}
 	}
-	m.byShard[s] = sumsFrom(sums, low)
+	m.keepFromMs, m.decidedAt = low, now
 	return low
 }
 
@@ -104,26 +124,129 @@ func (m *idleMemory) bytesFromLocked(sinceMs int64) (total int64) {
 	return total
 }
 
-// remove forgets a shard that has stopped.
-func (m *idleMemory) remove(s *Shard) {
+func (m *idleMemory) bytes() int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	delete(m.byShard, s)
+	return m.bytesFromLocked(0)
 }
 
-// IdleOffsetBytes returns the estimated memory of the offsets that are kept past Kafka's retention period, and its limit.
-func (c *Coordinator) IdleOffsetBytes() (used, limit int64) {
-	m := &c.o.idleMemory
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.bytesFromLocked(0), c.o.idleOffsetBytesMax()
-}
-
-func (o *Options) idleOffsetBytesMax() int64 {
-	if o.IdleOffsetBytesMax == nil {
-		return 0
+// excess returns how many bytes of idle state must go.
+func (s *Shard) excess() int64 {
+	if s.o.Memory.Limit() == statebudget.NoLimit {
+		return max(s.o.idleMemory.bytes()-idleBytesMax, 0)
 	}
-	return o.IdleOffsetBytesMax()
+	return s.o.Memory.Excess()
+}
+
+// isShort reports whether idle state must go, or health would warn unless some of the state is reported as idle.
+func (s *Shard) isShort() bool { return s.o.Memory.Short() || s.excess() > 0 }
+
+// reclaimIfShort makes all shards report their idle state and evict some of it, unless they have just done so.
+func (s *Shard) reclaimIfShort() {
+	if !s.isShort() {
+		return
+	}
+	nowMs, lastMs := s.o.Now().UnixMilli(), s.o.reclaimedAtMs.Load()
+	isRecent := nowMs >= lastMs && nowMs-lastMs < reclaimDelay.Milliseconds()
+	if !isRecent && s.o.reclaimedAtMs.CompareAndSwap(lastMs, nowMs) {
+		s.reclaimSoon()
+		s.o.reclaimAll()
+	}
+}
+
+func (c *Coordinator) reclaimAll() {
+	for _, p := range c.runtime.Partitions() {
+		// Submit fails if the shard is loading or has stopped. It then checks the memory when it has been loaded.
+		_ = c.runtime.Submit(p, coordinator.Event[*Shard]{
+			Run:  func(s *Shard, _ *coordinator.Step) { s.reclaimSoon() },
+			Fail: func(error) {},
+		})
+	}
+}
+
+// reclaimSoon reports the shard's idle state, and schedules reclaim if it has any.
+func (s *Shard) reclaimSoon() {
+	key, now := timerKey{kind: timerReclaim}, s.o.Now()
+	if isScheduled := !s.timers.First(key).IsZero(); isScheduled {
+		return
+	}
+	s.findIdle(now.UnixMilli())
+	if s.reportIdle() {
+		s.timers.Set(key, now.Add(reclaimDelay))
+	}
+}
+
+// reportIdle passes the shard's idle state to idleMemory, and reports whether it has any.
+func (s *Shard) reportIdle() bool {
+	unused := idleGroup{sinceMs: 0} // before all others
+	for g := range s.unused {
+		if g.isUnused() {
+			unused.bytes += g.footprint.bytes
+		} else if len(g.offsets) > 0 {
+			delete(s.unused, g)
+		}
+	}
+	s.o.idleMemory.update(s, append([]idleGroup{unused}, s.idle...), s.o.Memory)
+	return unused.bytes > 0 || len(s.idle) > 0
+}
+
+// isUnused reports whether deleting the group loses nothing.
+func (g *group) isUnused() bool { return len(g.offsets) == 0 && g.isAbandoned() }
+
+// mayEvictOffsets reports whether there can be idle offsets, and the clock can tell which they are.
+func (s *Shard) mayEvictOffsets() bool {
+	return s.keepsUnread() && !s.o.Holds.Stops(hold.TrustClock, topic.ConsumerOffsets)
+}
+
+// findIdle lists the idle groups, unless an expiry or an earlier call has done so.
+func (s *Shard) findIdle(nowMs int64) {
+	if s.idle != nil || !s.mayEvictOffsets() {
+		return
+	}
+	mirrored := mirroredTopics(s.o.Metadata())
+	var idle []idleGroup
+	for _, g := range s.groups {
+		if list := s.pastRetention(g, nowMs, mirrored); len(list) > 0 {
+			idle = append(idle, describeIdle(g, list))
+		}
+	}
+	s.setIdle(idle)
+}
+
+func (s *Shard) setIdle(idle []idleGroup) {
+	slices.SortFunc(idle, oldestFirst)
+	s.idle, s.evictable = append([]idleGroup{}, idle...), []idleGroup{}
+	for _, g := range idle {
+		if g.isWhole {
+			s.evictable = append(s.evictable, g)
+		}
+	}
+}
+
+// reclaim deletes the shard's part of the idle state that must go. It must run exclusively.
+func (s *Shard) reclaim(step *coordinator.Step) {
+	keepFromMs := s.o.idleMemory.keepFrom(step.Now, s.excess())
+	if keepFromMs == 0 {
+		return
+	}
+	byID := func(a, b *group) int { return cmp.Compare(a.id, b.id) }
+	for _, g := range slices.SortedFunc(maps.Keys(s.unused), byID) {
+		if g.isUnused() {
+			delete(s.unused, g)
+			s.deleteGroup(step, g, s.warnOnError(g, "failed to delete an unused group"))
+		}
+	}
+	mirrored := mirroredTopics(s.o.Metadata())
+	for len(s.idle) > 0 && s.idle[0].sinceMs < keepFromMs && s.mayEvictOffsets() {
+		g := s.idle[0].group
+		s.idle[0], s.idle = idleGroup{}, s.idle[1:]
+		list := s.pastRetention(g, step.NowMs(), mirrored) // the group may have been used or deleted
+		if len(list) > 0 && s.groups[g.id] == g {
+			s.logEviction(describeIdle(g, list), "memory")
+			s.deleteExpired(step, g, list)
+		}
+	}
+	s.reportIdle()
 }
 
 // groupsMax returns the shard's share of gregor.groups.max.
@@ -145,9 +268,10 @@ func (s *Shard) makeRoom(n int) bool {
 
 // oldestEvictable returns at most n groups that Kafka would have deleted. The caller must not modify the list.
 func (s *Shard) oldestEvictable(n int, nowMs int64) []idleGroup {
-	if !s.keepsUnread() || s.o.Holds.Stops(hold.TrustClock, topic.ConsumerOffsets) {
+	if !s.mayEvictOffsets() {
 		return nil
 	}
+	s.findIdle(nowMs)
 	mirrored := mirroredTopics(s.o.Metadata())
 	describe := func(g *group) (idleGroup, bool) {
 		list := s.pastRetention(g, nowMs, mirrored)
@@ -156,15 +280,6 @@ func (s *Shard) oldestEvictable(n int, nowMs int64) []idleGroup {
 		}
 		idle := describeIdle(g, list)
 		return idle, idle.isWhole
-	}
-	if s.evictable == nil { // no expiry has run since the shard was loaded
-		s.evictable = []idleGroup{}
-		for g := range maps.Values(s.groups) {
-			if idle, evictable := describe(g); evictable {
-				s.evictable = append(s.evictable, idle)
-			}
-		}
-		slices.SortFunc(s.evictable, oldestFirst)
 	}
 	for i := 0; i < min(n, len(s.evictable)); {
 		g := s.evictable[i].group

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 // A JoinRequest is a JoinGroup request. The shard retains its slices.
@@ -15,6 +16,7 @@ type JoinRequest struct {
 	InstanceID *string
 	ClientID   string
 	ClientHost string
+	Principal  security.Principal
 
 	SessionTimeout   time.Duration
 	RebalanceTimeout time.Duration
@@ -81,17 +83,24 @@ func (s *Shard) joinClassic(step *coordinator.Step, g *group, r *JoinRequest, re
 		return
 	case g != nil && !s.hasRoom(g, r.MemberID):
 		s.dropExcessMember(step, g, r.MemberID)
+		s.recount(g)
 		reply(joinFailure("", ErrGroupMaxSizeReached))
 		return
 	case !acceptedBy(g, r):
 		reply(joinFailure(r.MemberID, ErrInconsistentGroupProtocol))
 		return
-	case r.MemberID == "":
-		g = s.openGroup(step, g, r.Group)
-		s.joinNew(step, g, r, reply)
+	}
+	if err := s.admitJoin(g, r); err != nil {
+		reply(joinFailure(r.MemberID, err))
 		return
 	}
-	s.joinAgain(step, g, r, reply)
+	if r.MemberID == "" {
+		g = s.openGroup(step, g, r.Group)
+		s.joinNew(step, g, r, reply)
+	} else {
+		s.joinAgain(step, g, r, reply)
+	}
+	s.recount(g)
 }
 
 // acceptedBy reports whether the protocols of r are compatible with g, or with a new group if g is nil.
@@ -146,6 +155,7 @@ func (s *Shard) abandon(g *group, err error) {
 		m.respondToJoin(joinFailure("", err))
 	}
 	s.endClassic(g)
+	s.recount(g)
 	s.removeIfUnused(g)
 }
 
@@ -154,10 +164,7 @@ func (s *Shard) joinNew(step *coordinator.Step, g *group, r *JoinRequest, reply 
 	if r.InstanceID == nil {
 		id := s.newMemberID(r.ClientID)
 		if r.NeedKnownID {
-			if g.pendingJoinMembers == nil {
-				g.pendingJoinMembers = map[string]struct{}{}
-			}
-			g.pendingJoinMembers[id] = struct{}{}
+			g.addPendingJoin(id)
 			s.timers.Set(timerKey{timerSession, g.id, id}, step.Now.Add(r.SessionTimeout))
 			reply(joinFailure(id, ErrMemberIDRequired))
 			return

@@ -279,7 +279,8 @@ func (s *Shard) planMove(img *metadata.Image, g *group, name string, o *offset, 
 			return nil
 		}
 		v = new(*v)
-		v.topicID, v.expiresMs = id, noExpiry // the record version that has an expiry time has no topic ID
+		v.topicID = id
+		v.setExpiry(noExpiry) // the record version that has an expiry time has no topic ID
 		return v
 	}
 	committed := g.offsets.get(name, m.partition)

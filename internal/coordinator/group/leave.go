@@ -37,6 +37,7 @@ func (classicGroup) leave(s *Shard, step *coordinator.Step, g *group, leaving []
 	} else {
 		s.completeJoinIfReady(step, g)
 	}
+	s.recount(g)
 	reply(errs, nil)
 }
 

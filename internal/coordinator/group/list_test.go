@@ -47,3 +47,35 @@ func TestPlantedInList(t *testing.T) {
 		{Name: "a moved partition fails the list", Changes: [][3]string{{"coordinator.go", "err := c.runtime.ListingError(p, err); ", ""}}},
 	}, regexp.MustCompile(`List returns .*`), "-test.run=TestListWhileAPartitionMoves")
 }
+
+// A slowLog never finishes loading its odd partitions.
+type slowLog struct{ emptyLog }
+
+func (*slowLog) AwaitCommitted(ctx context.Context, p topic.Partition) error {
+	if p.Partition%2 == 1 {
+		<-ctx.Done()
+	}
+	return ctx.Err()
+}
+
+func TestListHasTheLoadedGroupsWhileOthersLoad(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const partitions = 20
+		c := New(Options{Config: DefaultConfig(), Log: &slowLog{}, Partitions: func() int32 { return partitions }, Metadata: func() *metadata.Image { return metadata.NewImage("") }})
+		defer c.Close()
+		for p := range int32(partitions) {
+			c.Lead(p, 0)
+		}
+		stored := 0
+		for i := range 40 {
+			if _, err := c.Commit(t.Context(), &CommitRequest{Group: longName(i), Generation: -1, RetentionMs: -1, Offsets: []CommitOffset{{Topic: "t"}}}); err == nil {
+				stored++
+			}
+		}
+		began := time.Now()
+		list, err := c.List(t.Context())
+		if err != coordinator.ErrLoading || stored == 0 || len(list) != stored || time.Since(began) > 5*time.Second {
+			t.Errorf("got %d of %d groups and %v after %v", len(list), stored, err, time.Since(began))
+		}
+	})
+}

@@ -36,7 +36,7 @@ func BenchmarkLoad(b *testing.B) {
 		for i := range commitsPerShard {
 			builder := record.NewBuilder(record.BuilderOptions{})
 			for p := range int32(partitions) {
-				r := offsetRecord(fmt.Sprint("application-", i%(groups/shards)), "orders", p, &offset{offset: int64(i), topicID: uuid.UUID{1}, expiresMs: noExpiry})
+				r := offsetRecord(fmt.Sprint("application-", i%(groups/shards)), "orders", p, &offset{offset: int64(i), topicID: uuid.UUID{1}})
 				if err := builder.Append(record.Record{Offset: int64(p), Key: r.Key, Value: r.Value}); err != nil {
 					b.Fatal(err)
 				}

@@ -46,7 +46,7 @@ func (m memberSet) containsAny(ids []string) bool {
 }
 
 // isForMembers reports whether o is a member offset.
-func (o *offset) isForMembers() bool { return o.members != "" }
+func (o *offset) isForMembers() bool { return o.members() != "" }
 
 // hasOnlyMemberOffsets reports whether the group has had member offsets, and has no other offset, not even a pending one.
 func (g *group) hasOnlyMemberOffsets() bool {
@@ -68,7 +68,7 @@ func (g *group) currentOffsets(topic string) []*offset {
 		return stored
 	}
 	ids := g.memberIDs()
-	return slices.DeleteFunc(slices.Clone(stored), func(o *offset) bool { return !o.members.containsAny(ids) })
+	return slices.DeleteFunc(slices.Clone(stored), func(o *offset) bool { return !o.members().containsAny(ids) })
 }
 
 // lapsedOffsets returns the sorted partitions whose stored offsets have lapsed.

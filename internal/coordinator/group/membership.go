@@ -20,6 +20,10 @@ type membership interface {
 	tombstones() []coordinator.Record
 	// checkDelete returns an error if the tombstones must not be written yet, although the group has no members.
 	checkDelete() error
+	// bytes returns the estimated memory that the type adds to a group. It is called for each heartbeat.
+	bytes() int64
+	// shrink frees the memory that the type's maps keep for removed entries.
+	shrink()
 
 	// activate starts the timers of a group that was just loaded, or that a committed change has just given this type.
 	activate(s *Shard, step *coordinator.Step, g *group)

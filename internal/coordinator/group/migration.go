@@ -125,6 +125,7 @@ func (s *Shard) becomeClassic(step *coordinator.Step, g *group, next classic, re
 	if reason != "" {
 		s.prepareRebalance(step, g, reason)
 	}
+	s.recount(g)
 }
 
 // convertEmptyAndJoin converts an empty consumer or streams group to a classic group, and then lets a classic member

@@ -25,7 +25,7 @@ func decodeOffsetKey(key []byte) (group, topic []byte, partition int32, err erro
 
 // decode sets o from the value of an offset commit record.
 func (o *offset) decode(value []byte) error {
-	*o = offset{leaderEpoch: noEpoch, expiresMs: noExpiry}
+	*o = offset{leaderEpoch: noEpoch}
 	if err := checkVersion(value, offsetVersionMax); err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func (o *offset) decode(value []byte) error {
 	}
 	o.committedMs = b.Int64()
 	if version == offsetVersionExpiry {
-		o.expiresMs = b.Int64()
+		o.setExpiry(b.Int64())
 	}
 	if !flexible {
 		return b.Complete()
@@ -59,7 +59,7 @@ func (o *offset) decode(value []byte) error {
 			known := kbin.Reader{Src: field}
 			o.knownPartitions = max(known.Int32(), 0)
 			o.atLogStart = known.Bool()
-			o.members = memberSet(known.Src)
+			o.setMembers(memberSet(known.Src))
 		}
 	}
 	return b.Complete()
@@ -68,12 +68,12 @@ func (o *offset) decode(value []byte) error {
 // appendTo appends the value of an offset commit record. offset.metadata.max.bytes can allow more than 32,767 bytes of metadata,
 // for which kmsg returns nil, and a record without a value would delete the offset.
 func (o *offset) appendTo(b []byte) []byte {
-	if o.expiresMs != noExpiry { // only requests with 16-bit string lengths set an expiry time
+	if o.expiresMs() != noExpiry { // only requests with 16-bit string lengths set an expiry time
 		b = kbin.AppendInt16(b, offsetVersionExpiry)
 		b = kbin.AppendInt64(b, o.offset)
 		b = kbin.AppendString(b, o.metadata)
 		b = kbin.AppendInt64(b, o.committedMs)
-		return kbin.AppendInt64(b, o.expiresMs)
+		return kbin.AppendInt64(b, o.expiresMs())
 	}
 	b = kbin.AppendInt16(b, offsetVersion)
 	b = kbin.AppendInt64(b, o.offset)
@@ -93,9 +93,9 @@ func (o *offset) appendTo(b []byte) []byte {
 	if o.knownPartitions > 0 {
 		b[tagCount]++
 		b = kbin.AppendUvarint(b, extension.KnownPartitionsTag)
-		b = kbin.AppendUvarint(b, uint32(5+len(o.members)))
+		b = kbin.AppendUvarint(b, uint32(5+len(o.members())))
 		b = kbin.AppendBool(kbin.AppendInt32(b, o.knownPartitions), o.atLogStart)
-		b = append(b, o.members...)
+		b = append(b, o.members()...)
 	}
 	return b
 }

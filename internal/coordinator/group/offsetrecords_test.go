@@ -54,15 +54,15 @@ func TestOffsetEncoderMatchesKmsg(t *testing.T) {
 	id := [16]byte{15: 5}
 	var marked kmsg.Tags
 	marked.Set(extension.MirrorOffsetTag, []byte{1})
-	f(offset{expiresMs: noExpiry}, kmsg.OffsetCommitValue{Version: 4})
-	f(offset{expiresMs: noExpiry, topicID: id}, kmsg.OffsetCommitValue{Version: 4, TopicID: id})
-	f(offset{expiresMs: noExpiry, mark: 1}, kmsg.OffsetCommitValue{Version: 4, UnknownTags: marked})
-	f(offset{expiresMs: noExpiry, topicID: id, mark: 1}, kmsg.OffsetCommitValue{Version: 4, TopicID: id, UnknownTags: marked})
-	f(offset{expiresMs: 4, topicID: id, mark: 1}, kmsg.OffsetCommitValue{Version: 1, ExpireTimestamp: 4})
+	f(offset{}, kmsg.OffsetCommitValue{Version: 4})
+	f(offset{topicID: id}, kmsg.OffsetCommitValue{Version: 4, TopicID: id})
+	f(offset{mark: 1}, kmsg.OffsetCommitValue{Version: 4, UnknownTags: marked})
+	f(offset{topicID: id, mark: 1}, kmsg.OffsetCommitValue{Version: 4, TopicID: id, UnknownTags: marked})
+	f(offset{rare: &rareFields{expiresMs: 4}, topicID: id, mark: 1}, kmsg.OffsetCommitValue{Version: 1, ExpireTimestamp: 4})
 }
 
 func TestOffsetWithLongMetadataIsStored(t *testing.T) {
-	want := offset{offset: 1, metadata: strings.Repeat("m", 1<<15), expiresMs: noExpiry}
+	want := offset{offset: 1, metadata: strings.Repeat("m", 1<<15)}
 	got, err := parseOffset(offsetRecord("group", "topic", 0, &want).Value)
 	if err != nil || *got != want {
 		t.Errorf("got offset %d with %d bytes of metadata, error %v", got.offset, len(got.metadata), err)

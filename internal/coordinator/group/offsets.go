@@ -23,14 +23,45 @@ type offset struct {
 	metadata    string
 	topicID     uuid.UUID // zero if not known
 	committedMs int64
-	expiresMs   int64     // requested by an old client, or noExpiry
-	position    int64     // offset of its record in __consumer_offsets; the later record wins
-	members     memberSet // empty unless this is a member offset; see memberoffsets.go
+	position    int64       // offset of its record in __consumer_offsets; the later record wins
+	rare        *rareFields // nil for most offsets, which keeps them small; never modified, because copies share it
 	mark        copyMark
 
 	atLogStart      bool  // the group has yet to read this added partition; offset is 0, and clients get the log start offset
 	producerEpoch   int16 // of the transaction that wrote it, if any
 	knownPartitions int32 // added partitions from this index on have an implied offset; see addedpartitions.go
+}
+
+type rareFields struct {
+	expiresMs int64
+	members   memberSet
+}
+
+// expiresMs returns the expiry time that an old client has requested, or noExpiry.
+func (o *offset) expiresMs() int64 {
+	if o.rare == nil {
+		return noExpiry
+	}
+	return o.rare.expiresMs
+}
+
+// members is empty unless this is a member offset; see memberoffsets.go.
+func (o *offset) members() memberSet {
+	if o.rare == nil {
+		return ""
+	}
+	return o.rare.members
+}
+
+func (o *offset) setExpiry(expiresMs int64) { o.setRare(expiresMs, o.members()) }
+
+func (o *offset) setMembers(members memberSet) { o.setRare(o.expiresMs(), members) }
+
+func (o *offset) setRare(expiresMs int64, members memberSet) {
+	o.rare = nil
+	if expiresMs != noExpiry || members != "" {
+		o.rare = &rareFields{expiresMs, members}
+	}
 }
 
 // isOf reports whether the offset may belong to the topic with the given ID. A zero ID is unknown and matches any
@@ -61,27 +92,46 @@ func (o offsets) get(topic string, partition int32) *offset {
 	return nil
 }
 
-func (o offsets) put(topic string, partition int32, v *offset) {
+// put stores v, and returns how much memory o has gained.
+func (o offsets) put(topic string, partition int32, v *offset) (bytes int64) {
 	v.partition = partition
 	list := o[topic]
-	if i, found := search(list, partition); found {
-		list[i] = v
-	} else {
-		o[topic] = slices.Insert(list, i, v)
+	i, found := search(list, partition)
+	if found {
+		bytes, list[i] = v.bytes()-list[i].bytes(), v
+		return bytes
 	}
+	if len(o) == 0 {
+		bytes += offsetTableBytes
+	}
+	if len(list) == 0 {
+		bytes += topicEntryBytes(topic)
+	}
+	o[topic] = slices.Insert(list, i, v)
+	return bytes + v.bytes()
 }
 
-func (o offsets) remove(topic string, partition int32) {
+// remove returns how much memory it has freed.
+func (o offsets) remove(topic string, partition int32) (bytes int64) {
 	list := o[topic]
-	switch i, found := search(list, partition); {
-	case !found:
+	i, found := search(list, partition)
+	if !found {
+		return 0
+	}
+	bytes = list[i].bytes()
+	switch {
 	case len(list) == 1:
 		delete(o, topic)
+		bytes += topicEntryBytes(topic)
 	case i == 0: // a topic's tombstones are in ascending order, so this saves moving the rest each time
 		list[0], o[topic] = nil, list[1:]
 	default:
 		o[topic] = slices.Delete(list, i, i+1)
 	}
+	if len(o) == 0 {
+		bytes += offsetTableBytes
+	}
+	return bytes
 }
 
 // count returns the number of offsets across all topics.
@@ -93,14 +143,16 @@ func (o offsets) count() (n int) {
 }
 
 // merge copies the offsets from others, except where o has an offset that was written later to __consumer_offsets.
-func (o offsets) merge(others offsets) {
+// It returns how much memory o has gained.
+func (o offsets) merge(others offsets) (bytes int64) {
 	for topic, partitions := range others {
 		for _, v := range partitions {
 			if have := o.get(topic, v.partition); have == nil || have.position < v.position {
-				o.put(topic, v.partition, v)
+				bytes += o.put(topic, v.partition, v)
 			}
 		}
 	}
+	return bytes
 }
 
 // sortedTopics yields the topics in sorted order, each with its sorted partitions.
@@ -130,11 +182,12 @@ func (s *Shard) putPending(producerID int64, g *group, topic string, partition i
 	}
 	if t[g.id] == nil {
 		t[g.id] = make(offsets)
+		s.resize(g, transactionBytes)
 	}
 	if t[g.id].get(topic, partition) == nil {
 		g.pending++
 	}
-	t[g.id].put(topic, partition, v)
+	s.resize(g, t[g.id].put(topic, partition, v))
 }
 
 // isPending reports whether an open transaction has an offset for the partition.
@@ -182,14 +235,20 @@ func (s *Shard) removePending(g *group, topic string, partition int32) {
 		if t[g.id].get(topic, partition) == nil {
 			continue
 		}
-		t[g.id].remove(topic, partition)
+		s.resize(g, -t[g.id].remove(topic, partition))
 		g.pending--
+		if len(t[g.id]) == 0 {
+			s.resize(g, -transactionBytes)
+		}
 		s.pruneTransaction(producerID, g.id)
 	}
 }
 
-// dropPending drops all pending offsets of a group.
+// dropPending drops all pending offsets of a group that is being dropped, which frees their memory.
 func (s *Shard) dropPending(g *group) {
+	if g.pending == 0 {
+		return
+	}
 	for producerID, t := range s.transactions {
 		delete(t, g.id)
 		s.pruneTransaction(producerID, g.id)
@@ -214,6 +273,7 @@ func (s *Shard) EndTransaction(producerID int64, commit bool) {
 	for groupID, pending := range s.transactions[producerID] {
 		g := s.groups[groupID]
 		g.pending -= pending.count()
+		s.resize(g, -transactionBytes-pending.bytes())
 		if commit {
 			s.mergeOffsets(g, pending)
 		}

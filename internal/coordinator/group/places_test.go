@@ -23,16 +23,14 @@ type placesTest struct {
 	*harness
 	t      *testing.T
 	ranges map[int32][2]int64 // start and end offset by partition; the others are unknown
-	memory int64
 	keeps  bool
 }
 
 func newPlacesTest(t *testing.T) *placesTest {
-	p := &placesTest{harness: newHarness(), t: t, memory: 1 << 20, keeps: true}
+	p := &placesTest{harness: newHarness(), t: t, keeps: true}
 	p.configure = func(o *Options) {
 		o.Now = func() time.Time { return p.now }
 		o.KeepsUnread = func() bool { return p.keeps }
-		o.IdleOffsetBytesMax = func() int64 { return p.memory }
 		o.LogRanges = p.readRanges
 	}
 	p.grow("t", 2)
@@ -293,34 +291,23 @@ func TestIdleGroupsGiveWayToNewOnes(t *testing.T) {
 	}
 }
 
-func TestIdleGroupsGiveWayWhenMemoryIsShort(t *testing.T) {
-	p := newPlacesTest(t)
-	p.memory = 5 * (idleGroupBytes + idleTopicBytes + idleOffsetBytes) / 2
-	p.reload()
-	for _, id := range []string{"d", "c", "b", "a"} {
-		p.store(id, 0, 1)
-		p.wait(time.Hour)
-	}
-	p.wait(6 * day)
-	p.wantGroups("a b c d")
-	p.store("recent", 0, 1)
-	p.wait(2 * day)
-	p.wantGroups("a b recent")
-}
-
 func TestIdleMemoryIsSharedByShards(t *testing.T) {
 	var m idleMemory
-	first, second := new(Shard), new(Shard)
-	f := func(s *Shard, want int64, idle ...idleGroup) {
+	first, second, now := new(Shard), new(Shard), time.Unix(1, 0)
+	f := func(after time.Duration, excess, want int64) {
 		t.Helper()
-		if got := m.update(s, idle, 100); got != want {
+		now = now.Add(after)
+		if got := m.keepFrom(now, excess); got != want {
 			t.Errorf("got %d, want %d", got, want)
 		}
 	}
-	f(first, 0, idleGroup{sinceMs: 10, bytes: 90})
-	f(second, 11, idleGroup{sinceMs: 5, bytes: 10}, idleGroup{sinceMs: 20, bytes: 30})
-	m.remove(second)
-	f(first, 0, idleGroup{sinceMs: 10, bytes: 90})
+	m.update(first, []idleGroup{{sinceMs: 10, bytes: 90}}, nil)
+	m.update(second, []idleGroup{{sinceMs: 5, bytes: 10}, {sinceMs: 20, bytes: 30}}, nil)
+	f(reclaimDelay, 0, 0)
+	f(reclaimDelay, 30, 11)
+	m.update(first, nil, nil)
+	f(0, 30, 11) // the same round
+	f(reclaimDelay, 30, 21)
 }
 
 func TestUnknownLogStartDelaysOnlyConsumers(t *testing.T) {

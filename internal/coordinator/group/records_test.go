@@ -3,6 +3,7 @@ package group
 import (
 	"os"
 	"path/filepath"
+	"reflect"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -108,7 +109,7 @@ func TestOldValues(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 			return
 		}
-		if *got != want {
+		if !reflect.DeepEqual(*got, want) {
 			t.Errorf("%s: got %+v, want %+v", name, *got, want)
 		}
 	}
@@ -120,10 +121,10 @@ func TestOldValues(t *testing.T) {
 		return all
 	}
 	m := []byte{0, 1, 'm'}
-	f("version 0", cat([]byte{0, 0}, number(5), m, number(9)), offset{offset: 5, leaderEpoch: -1, metadata: "m", committedMs: 9, expiresMs: -1})
-	f("version 1", cat([]byte{0, 1}, number(5), m, number(9), number(8)), offset{offset: 5, leaderEpoch: -1, metadata: "m", committedMs: 9, expiresMs: 8})
-	f("version 2", cat([]byte{0, 2}, number(5), m, number(9)), offset{offset: 5, leaderEpoch: -1, metadata: "m", committedMs: 9, expiresMs: -1})
-	f("version 3", cat([]byte{0, 3}, number(5), []byte{0, 0, 0, 7}, m, number(9)), offset{offset: 5, leaderEpoch: 7, metadata: "m", committedMs: 9, expiresMs: -1})
+	f("version 0", cat([]byte{0, 0}, number(5), m, number(9)), offset{offset: 5, leaderEpoch: -1, metadata: "m", committedMs: 9})
+	f("version 1", cat([]byte{0, 1}, number(5), m, number(9), number(8)), offset{offset: 5, leaderEpoch: -1, metadata: "m", committedMs: 9, rare: &rareFields{expiresMs: 8}})
+	f("version 2", cat([]byte{0, 2}, number(5), m, number(9)), offset{offset: 5, leaderEpoch: -1, metadata: "m", committedMs: 9})
+	f("version 3", cat([]byte{0, 3}, number(5), []byte{0, 0, 0, 7}, m, number(9)), offset{offset: 5, leaderEpoch: 7, metadata: "m", committedMs: 9})
 	if _, err := parseOffset(cat([]byte{0, 5}, number(5), m, number(9))); err == nil {
 		t.Error("unsupported version 5 was accepted")
 	}

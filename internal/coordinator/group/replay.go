@@ -33,6 +33,8 @@ func (s *Shard) groupFor(id string) *group {
 	if g == nil {
 		g = newGroup(id)
 		s.groups[id] = g
+		s.arrived(id)
+		s.recount(g)
 	}
 	return g
 }
@@ -40,7 +42,7 @@ func (s *Shard) groupFor(id string) *group {
 // removeIfUnused removes a group from memory if it has no records in the log and no pending member IDs.
 func (s *Shard) removeIfUnused(g *group) {
 	if g.isUnwritten() && len(g.offsets) == 0 && g.pending == 0 && g.kind() == typeClassic && len(g.pendingJoinMembers) == 0 {
-		delete(s.groups, g.id)
+		s.forget(g)
 	}
 }
 
@@ -90,6 +92,7 @@ func (s *Shard) replayGroup(r coordinator.Replayed) error {
 	if r.Value == nil {
 		if g := s.groups[key.Group]; g != nil {
 			g.classic = newClassic()
+			s.recount(g)
 			s.removeIfUnused(g)
 		}
 		return nil
@@ -101,6 +104,7 @@ func (s *Shard) replayGroup(r coordinator.Replayed) error {
 	g := s.groupFor(key.Group)
 	g.classic = parsed.classic
 	g.becomeClassic()
+	s.recount(g)
 	return nil
 }
 
@@ -126,5 +130,6 @@ func (s *Shard) replayEpochGroup(t groupType, r coordinator.Record) error {
 	case !same && r.Value != nil:
 		g.classic, g.membership = newClassic(), m
 	}
+	s.recount(g)
 	return nil
 }

@@ -32,7 +32,7 @@ func TestReplayVersions(t *testing.T) {
 		binary.BigEndian.PutUint16(value, uint16(v))
 		return value
 	}
-	offset := offsetRecord("g", "t", 0, &offset{offset: 1, expiresMs: noExpiry}).Value
+	offset := offsetRecord("g", "t", 0, &offset{offset: 1}).Value
 	group := newGroup("g").record(nil).Value
 	f := func(value []byte, want string) {
 		t.Helper()

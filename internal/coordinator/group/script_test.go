@@ -520,6 +520,7 @@ type testingT interface {
 func (h *harness) checkInvariants(t testingT) {
 	t.Helper()
 	h.checkTopicIndex(t)
+	h.checkFootprints(t)
 	for id, g := range h.shard.groups {
 		if g.id != id || len(g.byID) != len(g.members) {
 			t.Errorf("group %q: %d members, %d by id", id, len(g.members), len(g.byID))

@@ -30,9 +30,21 @@ type Shard struct {
 	// followedPartitions has the partition counts of the grown topics that followAdditions has handled. It is nil until
 	// that has run.
 	followedPartitions map[uuid.UUID]int32
-	// evictable lists the groups that Kafka would have deleted, oldest first. They may have been used since. It is nil until
-	// it is first needed.
-	evictable []idleGroup
+	// idle lists the groups that have offsets which Kafka would have deleted, oldest first, and evictable those that it would
+	// have deleted entirely. They may have been used since. Both are nil until they are first needed.
+	idle, evictable []idleGroup
+	// unused has every group without members and offsets, and may have some that have got offsets since.
+	unused map[*group]struct{}
+	// expected has the hashes of groups that may be created above the memory limit, oldest first; see expect.
+	expected []uint32
+
+	bytes      int64 // what the shard has counted in Options.Memory
+	overdraft  int64 // its part of shared.overdraft
+	peakGroups int   // the most since the maps of groups were last shrunk
+	isLoaded   bool  // from Loaded until Stop
+	// tombstoneBytes is the memory of the offset tombstones that are being written.
+	tombstoneBytes int64
+
 	// logRanges has the ranges that the next expiry needs. It is nil unless they have just been read.
 	logRanges map[partitionID]LogRange
 
@@ -54,6 +66,7 @@ const (
 	timerMove                      // offsets of deleted or undeleted topics may be under the wrong name; one per shard
 	timerAdded                     // partitions may have been added that followAdditions has not handled; one per shard
 	timerEvict                     // a new group has taken the place of an idle one; one per shard
+	timerReclaim                   // the groups of the broker are short of memory; one per shard
 	timerTakeOver                  // a group with copied offsets has changed its members or subscriptions
 	timerLapse                     // a group with member offsets has changed its members
 	timerJoin                      // end of a group's join phase, or of its initial delay
@@ -66,7 +79,7 @@ const (
 
 // needsOwnStep reports whether a timer must see the results of all earlier writes.
 func (k timerKind) needsOwnStep() bool {
-	return k == timerMove || k == timerAdded || k == timerEvict || k == timerLapse
+	return k == timerMove || k == timerAdded || k == timerEvict || k == timerReclaim || k == timerLapse
 }
 
 // newShard returns an empty shard. newID generates the unique part of member IDs.
@@ -77,6 +90,7 @@ func (o *shared) newShard(newID func() string) *Shard {
 		newID:        newID,
 		log:          o.Logger,
 		groups:       make(map[string]*group),
+		unused:       make(map[*group]struct{}),
 		byTopic:      make(topicIndex),
 		transactions: make(map[int64]transaction),
 	}
@@ -93,6 +107,12 @@ func (s *Shard) Loaded(step *coordinator.Step) {
 	for _, g := range s.groups {
 		g.activate(s, step, g)
 		s.scheduleLapse(step, g)
+		s.recount(g)
+	}
+	s.isLoaded = true
+	if s.isShort() {
+		s.reclaimSoon()
+		s.reclaimIfShort()
 	}
 }
 
@@ -123,6 +143,9 @@ func (s *Shard) Tick(step *coordinator.Step) {
 		case key.kind == timerEvict:
 			s.evictExcess(step)
 			return // the next Tick sees that the groups are gone
+		case key.kind == timerReclaim:
+			s.reclaim(step)
+			return // the next Tick sees that the groups are gone
 		case key.kind == timerMove:
 			s.moveAllOffsets(step)
 			return // the next Tick sees the moved offsets
@@ -141,7 +164,7 @@ func (s *Shard) Tick(step *coordinator.Step) {
 
 // Stop fails all waiting requests with err.
 func (s *Shard) Stop(err error) {
-	s.o.idleMemory.remove(s)
+	s.release()
 	for _, g := range s.groups {
 		g.failWaiting(err)
 	}
@@ -167,7 +190,7 @@ func (s *Shard) dropMember(g *group, m *member) {
 // removePendingJoinMember removes a member ID that was returned with MEMBER_ID_REQUIRED, and cancels its timer.
 func (s *Shard) removePendingJoinMember(g *group, id string) {
 	s.timers.Cancel(timerKey{timerSession, g.id, id})
-	delete(g.pendingJoinMembers, id)
+	g.removePendingJoin(id)
 }
 
 // dropMembers removes all members and pending member IDs of a classic group, and cancels its join and sync timers.
@@ -189,7 +212,7 @@ func (s *Shard) dropGroup(g *group) {
 	s.dropPending(g)
 	s.unindexGroup(g)
 	delete(s.shareGroups, g)
-	delete(s.groups, g.id)
+	s.forget(g)
 }
 
 // validateMember returns the member that a request names. It returns ErrFencedInstanceID if the instance ID now belongs

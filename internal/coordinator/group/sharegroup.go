@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/coordinator/sharegroup"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
@@ -105,6 +106,8 @@ type shareChange struct {
 	g       *group
 	sg      *shareGroup
 	creates bool
+	by      statebudget.Creator
+	exempt  bool // see appliedChange
 }
 
 // beginShareChange starts a change of a share group. If g is a new group, it becomes a share group. The caller must
@@ -116,11 +119,14 @@ func (s *Shard) beginShareChange(g *group) shareChange {
 		g.membership = newShareGroup(g.id)
 		sg = membershipOf[*shareGroup](g)
 	}
-	return shareChange{sg.Change(s.o.Metadata()), g, sg, creates}
+	return shareChange{Change: sg.Change(s.o.Metadata()), g: g, sg: sg, creates: creates}
 }
 
 func (c shareChange) applied() appliedChange {
-	return appliedChange{g: c.g, creates: c.creates, undoer: c.Change, records: c.Records, removed: c.Removed, epoch: c.sg.Epoch, reason: c.Reason}
+	return appliedChange{
+		g: c.g, creates: c.creates, undoer: c.Change,
+		records: c.Records, removed: c.Removed, epoch: c.sg.Epoch, reason: c.Reason, by: c.by, exempt: c.exempt,
+	}
 }
 
 func (s *Shard) writeShareChange(step *coordinator.Step, c shareChange, done writeCallback) {

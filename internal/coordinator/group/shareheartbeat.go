@@ -10,6 +10,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
 	"github.com/gregor-kafka/gregor/internal/coordinator/sharegroup"
+	"github.com/gregor-kafka/gregor/internal/support/security"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 )
 
 const (
@@ -29,6 +31,7 @@ type ShareHeartbeatRequest struct {
 	Rack       *string
 	ClientID   string
 	ClientHost string
+	Principal  security.Principal
 	Topics     []string
 }
 
@@ -99,6 +102,7 @@ func (s *Shard) shareHeartbeat(step *coordinator.Step, r *ShareHeartbeatRequest,
 		return
 	}
 	change := s.beginShareChange(g)
+	change.by = statebudget.Creator{Principal: r.Principal, ClientID: r.ClientID}
 	switch m := change.sg.Member(r.MemberID); {
 	case m == nil && r.Epoch != consumer.EpochLeave && change.sg.Size() >= s.cfg.ShareMaxSize:
 		err = fmt.Errorf("%w; the limit for share groups is group.share.max.size=%d", ErrGroupMaxSizeReached, s.cfg.ShareMaxSize)

@@ -227,6 +227,7 @@ func (c *Coordinator) runShareOperation(ctx context.Context, id string, op share
 // beginShareOperation writes the intention of an operation, and replies with its task. It must run exclusively.
 func (s *Shard) beginShareOperation(step *coordinator.Step, g *group, op shareOperation, cancel context.CancelFunc, reply func(*shareTask, error)) {
 	change := s.beginShareChange(g)
+	change.exempt = !op.creates // a deletion
 	op.begin(change)
 	if len(change.Records) == 0 {
 		s.undo(change.applied())
@@ -250,6 +251,7 @@ func (c *Coordinator) endShareOperation(ctx context.Context, id string, t *share
 			return
 		}
 		change := s.beginShareChange(g)
+		change.exempt = true
 		op.end(change)
 		s.writeShareChange(step, change, func(_ *coordinator.Step, err error) {
 			change.sg.endTask()

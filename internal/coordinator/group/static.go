@@ -20,6 +20,7 @@ func (s *Shard) replaceStatic(step *coordinator.Step, g *group, m *member, id st
 		return
 	}
 	writeClassic(step, g, g.assignments(), func(step *coordinator.Step, err error) {
+		defer s.recount(g)
 		switch {
 		case g.byID[id] != m: // the member was replaced again or removed
 			reply(joinFailure(id, ErrUnknownMemberID))

@@ -106,6 +106,10 @@ func (s *Shard) setTopologyDescription(g *group, memberID string, topologyEpoch 
 	if limit := max(descriptionMax, descriptionsMax/max(1, int(s.o.Partitions()))); total > limit {
 		return fmt.Errorf("%w: the descriptions in this partition of __consumer_offsets would exceed %d bytes; delete unused groups", ErrDescriptionNotStored, limit)
 	}
+	if err := s.admit(g, growth{bytes: int64(len(encoded) - len(sg.description.encoded)), lasting: true}); err != nil {
+		return err
+	}
 	sg.description.encoded = encoded
+	s.recount(g)
 	return nil
 }

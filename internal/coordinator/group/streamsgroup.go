@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/coordinator/streams"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 )
 
 // StreamsOptions configure streams groups.
@@ -117,6 +118,7 @@ type streamsChange struct {
 	sg       *streamsGroup
 	creates  bool // the group was not a streams group before this change
 	settings streams.Settings
+	by       statebudget.Creator
 }
 
 // beginStreamsChange starts a change, and makes g a streams group if it is not one yet. The caller must write or undo
@@ -134,7 +136,7 @@ func (s *Shard) beginStreamsChange(step *coordinator.Step, g *group) *streamsCha
 func (change *streamsChange) applied() appliedChange {
 	return appliedChange{
 		g: change.g, creates: change.creates, undoer: change.Change,
-		records: change.Records, removed: change.Removed, epoch: change.sg.Epoch, reason: change.Reason,
+		records: change.Records, removed: change.Removed, epoch: change.sg.Epoch, reason: change.Reason, by: change.by,
 	}
 }
 

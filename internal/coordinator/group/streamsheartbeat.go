@@ -10,12 +10,15 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/coordinator/streams"
+	"github.com/gregor-kafka/gregor/internal/support/security"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // A StreamsRequest is a StreamsGroupHeartbeat request.
 type StreamsRequest struct {
-	Group string
+	Group     string
+	Principal security.Principal
 	streams.Heartbeat
 	CanDescribe bool // the client can send a topology description
 
@@ -81,6 +84,7 @@ func (s *Shard) StreamsHeartbeat(step *coordinator.Step, r *StreamsRequest, repl
 
 func (s *Shard) applyStreamsHeartbeat(step *coordinator.Step, change *streamsChange, r *StreamsRequest, reply func(StreamsResponse)) {
 	g, sg := change.g, change.sg
+	change.by = statebudget.Creator{Principal: r.Principal, ClientID: r.ClientID}
 	var result streams.Result
 	before, err := s.streamsMember(change, r)
 	if err == nil {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 )
 
 // A SyncRequest is a SyncGroup request. It fetches the member's assignment; the leader's request also carries the
@@ -17,6 +18,7 @@ type SyncRequest struct {
 	ProtocolType *string
 	Protocol     *string
 	Assignments  map[string][]byte // by member ID
+	By           statebudget.Creator
 }
 
 // A SyncResponse is a SyncGroup response. The shard owns Assignment, so the caller must not modify it.
@@ -53,9 +55,16 @@ func (classicGroup) sync(s *Shard, step *coordinator.Step, g *group, r *SyncRequ
 	}
 	m.respondToSync(&SyncResponse{Err: ErrRebalanceInProgress}) // fails an earlier request that the client has abandoned
 	m.sync = reply
-	if m.id == g.leader {
-		s.assign(step, g, r.Assignments)
+	if m.id != g.leader {
+		return
 	}
+	if err := s.admitAssignments(g, r); err != nil {
+		s.failSync(step, g, err)
+		s.prepareRebalance(step, g, "the broker's memory has no room for the assignment")
+		s.recount(g)
+		return
+	}
+	s.assign(step, g, r.Assignments)
 }
 
 func (r *SyncRequest) expects(protocolType, protocol string) bool {
@@ -89,6 +98,7 @@ func (s *Shard) assign(step *coordinator.Step, g *group, assignments map[string]
 		if g.state != CompletingRebalance || g.generation != generation {
 			return // a new rebalance has begun and has already failed the waiting requests
 		}
+		defer s.recount(g)
 		if err != nil {
 			s.failSync(step, g, g.appendError(err))
 			s.prepareRebalance(step, g, "the assignment could not be written")

@@ -159,7 +159,8 @@ func (s *Shard) appendReleased(list []topicOffset, g *group, topic string, nowMs
 	for _, o := range g.offsets[topic] {
 		if selected(o) && !s.isPending(g, topic, o.partition) {
 			v := *o
-			v.mark, v.committedMs, v.expiresMs = released, nowMs, noExpiry
+			v.mark, v.committedMs = released, nowMs
+			v.setExpiry(noExpiry)
 			list = append(list, topicOffset{topic, &v})
 		}
 	}

@@ -22,12 +22,13 @@ func (x topicIndex) remove(topic string, g *group) {
 func (s *Shard) putOffset(g *group, topic string, partition int32, v *offset) {
 	g.hasMemberOffsets = g.hasMemberOffsets || v.isForMembers()
 	if old := g.offsets.get(topic, partition); old != nil {
+		s.resize(g, v.bytes()-old.bytes())
 		*old = *v
 		old.partition = partition
 		return
 	}
 	topics := len(g.offsets)
-	g.offsets.put(topic, partition, new(*v))
+	s.resize(g, g.offsets.put(topic, partition, new(*v)))
 	if len(g.offsets) > topics {
 		s.byTopic.add(topic, g)
 	}
@@ -35,7 +36,7 @@ func (s *Shard) putOffset(g *group, topic string, partition int32, v *offset) {
 
 // mergeOffsets stores the offsets of a committed transaction.
 func (s *Shard) mergeOffsets(g *group, pending offsets) {
-	g.offsets.merge(pending)
+	s.resize(g, g.offsets.merge(pending))
 	for topic := range pending {
 		s.byTopic.add(topic, g)
 	}
@@ -43,11 +44,14 @@ func (s *Shard) mergeOffsets(g *group, pending offsets) {
 
 // removeOffset applies a tombstone, which deletes the committed and the pending offsets of a partition.
 func (s *Shard) removeOffset(g *group, topic string, partition int32) {
-	g.offsets.remove(topic, partition)
+	s.resize(g, -g.offsets.remove(topic, partition))
 	if g.offsets[topic] == nil {
 		s.byTopic.remove(topic, g)
 	}
 	s.removePending(g, topic, partition)
+	if g.offsets[topic] == nil && g.size() == 0 { // the group may be unused now
+		s.recount(g)
+	}
 }
 
 // unindexGroup removes a group from the index.

@@ -15,6 +15,8 @@ type Group struct {
 	header
 	members    map[string]*Member
 	subscribed map[string]int // the number of members that subscribe to each topic; put keeps it up to date
+
+	memberBytes int64 // the memory of members; put keeps it up to date
 }
 
 // header holds the state that belongs to the group as a whole and not to a member.
@@ -104,6 +106,7 @@ func (g *Group) Incomplete() bool { return g.incomplete }
 
 // put stores m as the member with the given ID. A nil m removes the member.
 func (g *Group) put(id string, m *Member) {
+	g.memberBytes += m.bytes() - g.members[id].bytes()
 	var before, after []string
 	if old := g.members[id]; old != nil {
 		before = old.Topics

@@ -16,11 +16,12 @@ type Group struct {
 	members map[string]*Member
 
 	// The remaining fields are derived from members. put keeps them up to date.
-	static     map[string]string // member IDs by instance ID
-	active     counts[Task]      // exceeds 1 only while replaying a compacted log
-	local      counts[localTask]
-	reconciled counts[int32] // Stable members, by epoch
-	offsets    int           // task offsets that the members have reported
+	static      map[string]string // member IDs by instance ID
+	active      counts[Task]      // exceeds 1 only while replaying a compacted log
+	local       counts[localTask]
+	reconciled  counts[int32] // Stable members, by epoch
+	offsets     int           // task offsets that the members have reported
+	memberBytes int64         // the memory of members
 }
 
 // summary holds the state that belongs to the group as a whole and not to a member.
@@ -147,6 +148,7 @@ func (g *Group) put(id string, m *Member) {
 }
 
 func (g *Group) count(m *Member, n int, withTasks bool) {
+	g.memberBytes += int64(n) * m.bytes()
 	g.offsets += n * (len(m.Offsets) + len(m.EndOffsets))
 	switch {
 	case m.InstanceID == nil:

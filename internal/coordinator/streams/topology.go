@@ -42,6 +42,7 @@ type Topology struct {
 
 	byID   map[string]*Subtopology
 	reader map[string]*Subtopology // by input topic
+	bytes  int64                   // the estimated memory
 }
 
 // A Subtopology is a part of a topology that has its own tasks.
@@ -74,6 +75,7 @@ func NewTopology(epoch int32, subtopologies []Subtopology) *Topology {
 	t := &Topology{Epoch: epoch, Subtopologies: subtopologies, byID: map[string]*Subtopology{}, reader: map[string]*Subtopology{}}
 	for _, s := range t.inKafkaOrder() {
 		t.byID[s.ID] = s
+		t.bytes += s.bytes()
 		for name := range s.inputs {
 			t.reader[name] = s
 		}

@@ -104,6 +104,7 @@ var codes = []struct {
 	{group.ErrOffsetMetadataTooLarge, kerr.OffsetMetadataTooLarge, nil},
 	{group.ErrInvalidRequest, kerr.InvalidRequest, nil},
 	{group.ErrTooManyGroups, kerr.PolicyViolation, nil},
+	{group.ErrMemoryFull, kerr.CoordinatorNotAvailable, nil}, // every client retries every group request after this code
 	{group.ErrFencedMemberEpoch, kerr.FencedMemberEpoch, nil},
 	{group.ErrStaleMemberEpoch, kerr.StaleMemberEpoch, nil},
 	{group.ErrUnreleasedInstanceID, kerr.UnreleasedInstanceID, nil},
