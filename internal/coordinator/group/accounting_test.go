@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"fmt"
 	"runtime"
 	"strings"
@@ -77,18 +78,9 @@ func (m *memoryTest) commitAs(producerID int64, group string, partitions int, me
 		r.Offsets = append(r.Offsets, CommitOffset{Topic: "t", TopicID: idOf("t"), Partition: p, Offset: m.now.Unix(), Metadata: strings.Clone(metadata)})
 	}
 	m.step(func(step *coordinator.Step) {
-		m.shard.Commit(step, r, func(errs []error, e error) { err = firstError(append(errs, e)) })
+		m.shard.Commit(step, r, func(errs []error, e error) { err = cmp.Or(append(errs, e)...) })
 	})
 	return err
-}
-
-func firstError(errs []error) error {
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func (m *memoryTest) store(group string, partitions int) error {
@@ -159,7 +151,7 @@ func (m *memoryTest) joinStreams(group, member string, subtopologies int) (err e
 func (m *memoryTest) delete(groups ...string) {
 	m.t.Helper()
 	m.step(func(step *coordinator.Step) {
-		m.shard.Delete(step, groups, func(errs []error) { m.must(firstError(errs)) })
+		m.shard.Delete(step, groups, func(errs []error) { m.must(cmp.Or(errs...)) })
 	})
 }
 
@@ -273,7 +265,7 @@ func TestTombstonesOfManyGroupsAreWrittenInTurns(t *testing.T) {
 		m.must(m.store(ids[i], 100))
 	}
 	m.step(func(step *coordinator.Step) {
-		m.shard.Delete(step, ids, func(errs []error) { m.must(firstError(errs)) })
+		m.shard.Delete(step, ids, func(errs []error) { m.must(cmp.Or(errs...)) })
 		records := 0
 		for _, w := range step.Writes {
 			records += len(w.Records)

@@ -29,10 +29,11 @@ var ErrMemoryFull = errors.New("cannot store more for the group")
 
 // A growth is the memory that a request would add to a group.
 type growth struct {
-	bytes   int64
-	isNew   bool // the group did not exist before the request
-	lasting bool // it stays until it is deleted or expires
-	by      statebudget.Creator
+	bytes    int64
+	isNew    bool // the group did not exist before the request
+	isCommit bool
+	lasting  bool // it stays until it is deleted or expires
+	by       statebudget.Creator
 }
 
 func (s *Shard) isFull() bool { return s.o.Memory.Used() > s.o.Memory.Limit() }
@@ -45,8 +46,9 @@ func (s *Shard) admit(g *group, more growth) error {
 	}
 	s.reclaimIfShort()
 	creator := more.by
-	if !more.isNew && !more.lasting && !account.Short() {
-		creator = statebudget.Creator{} // ordinary rebalances and transactions would hide who creates the state
+	isRoutine := !more.isNew && !more.lasting && (more.isCommit || !account.Short())
+	if isRoutine { // ordinary rebalances and transactions would hide the client that creates the state
+		creator = statebudget.Creator{}
 	}
 	err := account.Admit(more.bytes, creator)
 	if err == nil || !more.isNew && s.fitsHeadroom(g, more) {
@@ -143,6 +145,9 @@ func (s *Shard) commitGrowth(g *group, id string, list []CommitOffset, isPending
 				more.bytes += topicEntryBytes(c.Topic)
 			}
 		}
+		if len(c.Metadata) > s.cfg.OffsetMetadataMax {
+			continue
+		}
 		bytes, lasting := c.growth(ofTopic)
 		if isPending { // it is stored in addition to the committed offset
 			bytes = offsetBytes + coordinator.Allocated(len(c.Metadata))
@@ -166,22 +171,22 @@ func (c *CommitOffset) growth(stored []*offset) (bytes int64, lasting bool) {
 
 // admitCommit decides on a commit, and returns the memory that it may add. If only some offsets need more memory, it
 // rejects those in errs, so that the group keeps its progress in the others.
-func (s *Shard) admitCommit(g *group, r *CommitRequest, errs []error) (bytes int64, err error) {
+func (s *Shard) admitCommit(g *group, r *CommitRequest, errs []error) (bytes int64, _ []error, err error) {
 	more := s.commitGrowth(g, r.Group, r.Offsets, r.Transaction != nil)
-	more.by = r.By
+	more.by, more.isCommit = r.By, true
 	err = s.admit(g, more)
 	switch {
 	case err == nil:
-		return more.bytes, nil
+		return more.bytes, errs, nil
 	case g == nil || r.Transaction != nil:
-		return 0, err
+		return 0, nil, err
 	}
 	for i := range r.Offsets {
-		if bytes, _ := r.Offsets[i].growth(g.offsets[r.Offsets[i].Topic]); bytes > 0 && errs[i] == nil {
-			errs[i] = err
+		if bytes, _ := r.Offsets[i].growth(g.offsets[r.Offsets[i].Topic]); bytes > 0 {
+			errs = withError(errs, i, err)
 		}
 	}
-	return 0, nil
+	return 0, errs, nil
 }
 
 // expectedMax limits Shard.expected.

@@ -39,7 +39,8 @@ type CommitOffset struct {
 	Metadata    string
 }
 
-// Commit stores offsets. It replies with one error per offset, or with one error for the whole request.
+// Commit stores offsets. It replies with one error per offset, or with one error for the whole request. The caller
+// must not modify the list.
 func (s *Shard) Commit(step *coordinator.Step, r *CommitRequest, reply func(errs []error, err error)) {
 	if err := s.checkCommit(step, r); err != nil {
 		reply(nil, err)
@@ -50,13 +51,13 @@ func (s *Shard) Commit(step *coordinator.Step, r *CommitRequest, reply func(errs
 		reply(nil, err)
 		return
 	}
-	errs := make([]error, len(r.Offsets))
+	errs := noErrors(len(r.Offsets))
 	for i := range r.Offsets {
 		if len(r.Offsets[i].Metadata) > s.cfg.OffsetMetadataMax {
-			errs[i], r.Offsets[i].Metadata = ErrOffsetMetadataTooLarge, ""
+			errs = withError(errs, i, ErrOffsetMetadataTooLarge)
 		}
 	}
-	reserved, err := s.admitCommit(g, r, errs)
+	reserved, errs, err := s.admitCommit(g, r, errs)
 	if err != nil {
 		reply(nil, err)
 		return
@@ -77,6 +78,27 @@ func (s *Shard) Commit(step *coordinator.Step, r *CommitRequest, reply func(errs
 		s.store(r, c.values, errs, first)
 		reply(errs, nil)
 	}})
+}
+
+// nilErrors is the result of all commits that succeed, which saves each an allocation. It is never modified.
+var nilErrors [1024]error
+
+func noErrors(n int) []error {
+	if n > len(nilErrors) {
+		return make([]error, n)
+	}
+	return nilErrors[:n:n]
+}
+
+// withError sets an element in a result of noErrors, unless that has an error already.
+func withError(errs []error, i int, err error) []error {
+	if &errs[0] == &nilErrors[0] {
+		errs = make([]error, len(errs))
+	}
+	if errs[i] == nil {
+		errs[i] = err
+	}
+	return errs
 }
 
 // An encodedCommit is the memory that a CommitRequest needs until it is written.
@@ -108,7 +130,7 @@ func (s *Shard) encodeCommit(g *group, r *CommitRequest, nowMs int64, errs []err
 		if errs[i] != nil {
 			continue
 		}
-		values[i] = *c.value(nowMs, r.RetentionMs)
+		values[i] = c.value(nowMs, r.RetentionMs)
 		values[i].knownPartitions = known
 		g.keepCommitOrder(c.Topic, c.Partition, &values[i])
 		key := len(b)
@@ -130,8 +152,8 @@ func (s *Shard) WriteMarker(step *coordinator.Step, m coordinator.Marker, reply 
 	}})
 }
 
-func (c *CommitOffset) value(nowMs int64, retentionMs int64) *offset {
-	v := &offset{
+func (c *CommitOffset) value(nowMs int64, retentionMs int64) offset {
+	v := offset{
 		offset: c.Offset, leaderEpoch: c.LeaderEpoch, metadata: c.Metadata, topicID: c.TopicID,
 		committedMs: nowMs,
 	}

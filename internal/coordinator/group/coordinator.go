@@ -286,7 +286,7 @@ func (a itemErrors) orError(err error) ([]error, error) {
 	return a.errs, a.err
 }
 
-// Commit handles OffsetCommit. It returns one error per offset, or one error for the whole request.
+// Commit handles OffsetCommit. It returns a read-only list with one error per offset, or one error for the whole request.
 func (c *Coordinator) Commit(ctx context.Context, r *CommitRequest) ([]error, error) {
 	a, err := callGroup(ctx, c, r.Group, coordinator.Shared, func(s *Shard, step *coordinator.Step, reply func(itemErrors)) {
 		s.Commit(step, r, func(errs []error, err error) { reply(itemErrors{errs, err}) })

@@ -194,7 +194,7 @@ func (s *Shard) admitCopies(nowMs int64, r CopyRequest, mirrored mirrorLookup) (
 			}
 			continue
 		}
-		v := c.value(max(nowMs, t.Since), noExpiry)
+		v := new(c.value(max(nowMs, t.Since), noExpiry))
 		v.partition, v.mark, v.knownPartitions = c.Partition, copied, known[c.Topic]
 		list = append(list, topicOffset{c.Topic, v})
 	}

@@ -28,7 +28,7 @@ func (h *harness) setTopic(id uuid.UUID) {
 // storeOffset appends an offset of t-0 to the log and reloads the shard. A producer of -1 means no transaction.
 func (h *harness) storeOffset(id uuid.UUID, value, producer int64) {
 	c := CommitOffset{TopicID: id, Offset: value}
-	h.append([]coordinator.Record{offsetRecord("g", "t", 0, c.value(h.now.UnixMilli(), -1))}, producer)
+	h.append([]coordinator.Record{offsetRecord("g", "t", 0, new(c.value(h.now.UnixMilli(), -1)))}, producer)
 	h.restart()
 }
 

@@ -31,7 +31,7 @@ func (s *Shard) restoreOffsets(step *coordinator.Step, saved *mirrorstate.SavedO
 	var list []topicOffset
 	for _, o := range saved.Offsets {
 		c := CommitOffset{TopicID: id, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: string(o.Metadata)}
-		v := c.value(nowMs, noExpiry)
+		v := new(c.value(nowMs, noExpiry))
 		v.partition, v.mark = o.Partition, copied
 		if saved.TakenOver {
 			v.mark = released

@@ -384,7 +384,7 @@ func (h *harness) commitOffsets(a args) {
 func (h *harness) pendingOffset(t *testing.T, a args) {
 	producer := int64(a.num("producer", 1))
 	c := parseCommit(a.str("offsets", ""))
-	r := offsetRecord(a.str("group", "g"), c.Topic, c.Partition, c.value(h.now.UnixMilli(), -1))
+	r := offsetRecord(a.str("group", "g"), c.Topic, c.Partition, new(c.value(h.now.UnixMilli(), -1)))
 	h.append([]coordinator.Record{r}, producer)
 	if err := h.shard.Replay(h.log[len(h.log)-1]); err != nil {
 		t.Fatal(err)
