@@ -12,7 +12,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
@@ -53,7 +52,7 @@ func deleteNamedGroups(c *call) error {
 	}
 	ids, listErr := groupIDs(c.ctx, c.client)
 	// A broker that cannot load all groups into its memory loads the others once some have been deleted.
-	if listErr != nil && !errors.Is(listErr, kerr.CoordinatorLoadInProgress) {
+	if listErr != nil && !admin.IsLoading(listErr) {
 		return listErr
 	}
 	var err error

@@ -139,6 +139,9 @@ type MissingGroupsError struct{ error }
 
 func (e MissingGroupsError) Unwrap() error { return e.error }
 
+// IsLoading reports whether a coordinator has failed a request because it has not loaded all of its state.
+func IsLoading(err error) bool { return errors.Is(err, kerr.CoordinatorLoadInProgress) }
+
 // ErrNoGroup means that no group has the given ID.
 var ErrNoGroup = errors.New("no such group")
 
