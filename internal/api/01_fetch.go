@@ -79,7 +79,9 @@ func (s *Server) fetch(ctx context.Context, r *Request, w *wire.Response) error 
 	f.req.Backup = f.req.Copies && !replicates && f.follower.ID < 0
 	f.req.Copies = f.req.Copies || replicates
 	if f.follower.ID < 0 && !f.req.Copies {
-		r.MarkApplication()
+		if err := r.MarkApplication(); err != nil {
+			return err
+		}
 	}
 	if s.Authorizer != nil {
 		f.authorize(r)

@@ -27,6 +27,24 @@ func filterOf(f kmsg.DeleteACLsRequestFilter) acl.Filter {
 	}
 }
 
+func describedACLs(req *kmsg.DescribeACLsRequest) kmsg.DeleteACLsRequestFilter {
+	return kmsg.DeleteACLsRequestFilter{
+		ResourceType: req.ResourceType, ResourceName: req.ResourceName, ResourcePatternType: req.ResourcePatternType,
+		Principal: req.Principal, Host: req.Host, Operation: req.Operation, PermissionType: req.PermissionType,
+	}
+}
+
+// aclsSelectedMax returns how many ACLs some filters can match.
+func (s *Server) aclsSelectedMax(filters ...kmsg.DeleteACLsRequestFilter) int {
+	for _, requested := range filters {
+		f := filterOf(requested)
+		if _, isExact := f.Exact(); !isExact {
+			return s.Metadata().NumACLs()
+		}
+	}
+	return min(len(filters), s.Metadata().NumACLs())
+}
+
 // describeACLs lists the ACLs that match a filter, grouped by resource pattern.
 func (s *Server) describeACLs(_ context.Context, _ *Request, req *kmsg.DescribeACLsRequest) (*kmsg.DescribeACLsResponse, error) {
 	resp := kmsg.NewPtrDescribeACLsResponse()
@@ -34,15 +52,10 @@ func (s *Server) describeACLs(_ context.Context, _ *Request, req *kmsg.DescribeA
 		resp.ErrorCode, resp.ErrorMessage = errcode.Of(errNoAuthorizer), new("No Authorizer is configured on the broker")
 		return resp, nil
 	}
-	f := filterOf(kmsg.DeleteACLsRequestFilter{
-		ResourceType: req.ResourceType, ResourceName: req.ResourceName, ResourcePatternType: req.ResourcePatternType,
-		Principal: req.Principal, Host: req.Host, Operation: req.Operation, PermissionType: req.PermissionType,
-	})
+	f := filterOf(describedACLs(req))
 	var list []acl.Binding
-	for r := range s.Metadata().ACLs() {
-		if b := controller.BindingOf(r); f.Selects(&b) {
-			list = append(list, b)
-		}
+	for r := range controller.SelectACLs(s.Metadata(), &f) {
+		list = append(list, controller.BindingOf(r))
 	}
 	slices.SortFunc(list, acl.Binding.Compare)
 	for i, b := range list {

@@ -115,8 +115,10 @@ func (s *Server) reserveDecoded(r *Request, req kmsg.Request) error {
 		existing = existingBytes * int64(s.Metadata().NumTopics())
 	case *kmsg.DescribeTopicPartitionsRequest:
 		existing = existingBytes * int64(min(s.Metadata().NumPartitions(), 2*s.Config().Int("max.request.partition.size.limit")))
-	case *kmsg.DescribeACLsRequest, *kmsg.DeleteACLsRequest:
-		existing = costOfAll(s.Metadata().ACLs())
+	case *kmsg.DescribeACLsRequest:
+		existing = existingBytes * int64(s.aclsSelectedMax(describedACLs(req)))
+	case *kmsg.DeleteACLsRequest:
+		existing = existingBytes * int64(s.aclsSelectedMax(req.Filters...))
 	case *kmsg.DescribeClientQuotasRequest:
 		existing = costOfAll(s.Metadata().ClientQuotas())
 	case *kmsg.DescribeUserSCRAMCredentialsRequest:

@@ -48,6 +48,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/problem"
 	"github.com/gregor-kafka/gregor/internal/support/random"
 	"github.com/gregor-kafka/gregor/internal/support/security"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/telemetry"
@@ -291,7 +292,9 @@ func (s *Server) Handle(ctx context.Context, r *Request, w *wire.Response) error
 	}
 	a.stats.versions.Local()[r.Version].Add(1)
 	if isFromApplication(kmsg.Key(r.Key)) {
-		r.MarkApplication()
+		if err := r.MarkApplication(); err != nil {
+			return err
+		}
 	}
 	r.Worked, r.Cost = 0, 0
 	if !s.forControllers { // controller listeners apply quotas only to requests in envelopes
@@ -412,6 +415,9 @@ func (s *Server) callPermitted(ctx context.Context, a *api, r *Request, req kmsg
 	if s.ReadOnly && a.isChange(req) {
 		s.logDisabled(r, errReadOnly)
 		return a.rejectChange(req), nil
+	}
+	if a.route == forwarded {
+		ctx = controller.WithCreator(ctx, statebudget.Creator{Principal: r.Caller.Principal, ClientID: r.ClientID})
 	}
 	complete := s.protectInternalTopics(r, req)
 	resp, err := s.callAuthorized(ctx, a, r, req)

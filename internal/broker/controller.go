@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/rpc"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 )
 
 // startQuorum starts the quorum that checkOwnership has read, as the only voter, one of several voters or an observer.
@@ -34,11 +35,12 @@ func (b *Broker) startQuorum(_ context.Context, c *config.Broker) error {
 	}
 	b.settings.Load(q.Image())
 	q.Subscribe(b.settings.WarnOfNoEffect)
-	q.Subscribe(b.countPartitions())
+	q.Subscribe(b.countMetadata())
 	b.channels.FollowUsers(q)
 	b.followACLsAndQuotas(c)
 	rules := b.settings.Rules()
 	rules.HasRoomForPartitions = b.metadataSpace(c).HasRoomForPartitions
+	rules.OwnHeap = func() (int32, int64) { return b.NodeID(), b.pools.State.Heap() }
 	if b.mode.Clustered() {
 		b.clocks = clocks.NewWatch(b.NodeID(), b.env.Now, q.Image)
 	}
@@ -46,7 +48,7 @@ func (b *Broker) startQuorum(_ context.Context, c *config.Broker) error {
 		Quorum: q, Now: b.env.Now, Random: b.env.Random("decisions"), Leads: q.Leads, SessionTimeout: b.timings.Session,
 		BalanceInterval: balanceInterval(c), UncleanInterval: c.Milliseconds("unclean.leader.election.interval.ms"),
 		Rules: rules, Logger: b.logger, Liveness: b.watchBrokers(c), Voters: q, DeletesTopics: c.Bool("delete.topic.enable"),
-		ConfirmLeadership: q.ConfirmLeadership, Clocks: b.clocks, Holds: b.isHeld,
+		ConfirmLeadership: q.ConfirmLeadership, Clocks: b.clocks, Holds: b.isHeld, Memory: b.pools.State.Account(statebudget.Metadata),
 	})
 	b.failovers = control.FailoverTimes()
 	b.started.OnStop("controller", func(context.Context) error {

@@ -80,9 +80,9 @@ func (b *Broker) addRunningProblems(h *web.Health) {
 		h.Add(problem.MetadataStale.New("this node's metadata may be stale, because it has lost contact with the active controller",
 			lifecycle.QuorumRemedy))
 	}
+	h.Add(problems.State(b.pools.State)...)
 	if b.replicas != nil {
-		h.Add(problems.Memory(b.image(), b.NodeID(), b.descriptorUse().ConnectionsUsed, b.pools.Heap())...)
-		h.Add(problems.State(b.pools.State)...)
+		h.Add(problems.Memory(b.image(), b.NodeID(), b.pools.Heap())...)
 		h.Add(b.mirrors.Problems()...)
 		h.Add(b.coordinators.DeadLetters.Problems()...)
 		led := problems.Leaderships{Logs: b.logs, Replicas: b.replicas}
@@ -97,13 +97,14 @@ func (b *Broker) addRunningProblems(h *web.Health) {
 	}
 }
 
-// countPartitions returns a subscriber of the metadata that counts the memory of partitions, and logs when new ones begin to
+// countMetadata returns a subscriber of the metadata that counts its memory, and logs when new partitions begin to
 // make memory short.
-func (b *Broker) countPartitions() func(*metadata.Image, *metadata.Delta) {
+func (b *Broker) countMetadata() func(*metadata.Image, *metadata.Delta) {
 	wasShort := false
 	return func(img *metadata.Image, _ *metadata.Delta) {
 		b.pools.State.Account(statebudget.Partitions).Set(controller.StateBytes(img, b.logs.NodeID()))
-		list := problems.Memory(img, b.logs.NodeID(), 0, b.pools.Heap())
+		b.pools.State.Account(statebudget.Metadata).Set(img.Footprint().Total())
+		list := problems.Memory(img, b.logs.NodeID(), b.pools.Heap())
 		if len(list) > 0 && !wasShort {
 			b.logger.Warn("memory is short", "cause", list[0].Cause, "remedy", list[0].Remedy)
 		}

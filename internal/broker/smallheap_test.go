@@ -3,7 +3,6 @@ package broker
 import (
 	"encoding/binary"
 	"log/slog"
-	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -15,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/broker/problems"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -275,14 +273,7 @@ func TestPartitionsBeyondTheHeapLimit(t *testing.T) {
 
 // The data is on a disk, and the test does not run beside others, so the heap grows only by the broker's state.
 func TestSizingFormula(t *testing.T) {
-	const partitions, connections = 200, 100
-	inUse := func() int64 {
-		runtime.GC()
-		runtime.GC() // empties the pools
-		var m runtime.MemStats
-		runtime.ReadMemStats(&m)
-		return int64(m.HeapAlloc + m.StackInuse)
-	}
+	const partitions = 200
 	b := start(t, t.TempDir())
 	c := dial(t, b)
 	use := func(name string, count int32) {
@@ -297,16 +288,10 @@ func TestSizingFormula(t *testing.T) {
 		}
 	}
 	use("first", 1)
-	empty := inUse()
+	empty := heapInUse()
 	use("t", partitions)
-	withPartitions := inUse()
+	withPartitions := heapInUse()
 	if each := (withPartitions - empty) / partitions; each > controller.ReplicaBytes+controller.PartitionBytes {
 		t.Errorf("a partition takes %d bytes", each)
-	}
-	for range connections {
-		dial(t, b).fetch("t", 0)
-	}
-	if each := (inUse() - withPartitions) / connections; each > problems.ConnectionBytes {
-		t.Errorf("a connection takes %d bytes", each)
 	}
 }

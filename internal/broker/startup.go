@@ -321,6 +321,7 @@ func (b *Broker) runAsController(_ context.Context, c *config.Broker) error {
 	b.watchProtection(c, b.member.IsRegistered)
 	b.watchQuorum()
 	b.web.Collect(web.Requests(b.member.API()))
+	b.web.Collect(web.Memory(b.pools.Heap, b.pools.State, func() []web.MemoryPool { return nil }, b.unpooledMemory))
 	b.collectQuorum()
 	b.setState(web.Running)
 	b.announce(b.settings.Now(), b.controllerProblems)

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"iter"
 	"maps"
 	"slices"
 
@@ -40,6 +41,28 @@ func aclRecord(id uuid.UUID, b acl.Binding) *metadata.AccessControlEntryRecord {
 	}
 }
 
+// findACL returns the record of an ACL, or nil.
+func findACL(img *metadata.Image, b acl.Binding) *metadata.AccessControlEntryRecord {
+	for r := range img.ACLsLike(aclRecord(uuid.Zero, b)) {
+		return r
+	}
+	return nil
+}
+
+// SelectACLs iterates over the ACLs that a filter matches. It visits all ACLs, unless the filter is exact.
+func SelectACLs(img *metadata.Image, f *acl.Filter) iter.Seq[*metadata.AccessControlEntryRecord] {
+	if b, isExact := f.Exact(); isExact {
+		return img.ACLsLike(aclRecord(uuid.Zero, b))
+	}
+	return func(yield func(*metadata.AccessControlEntryRecord) bool) {
+		for r := range img.ACLs() {
+			if b := BindingOf(r); f.Selects(&b) && !yield(r) {
+				return
+			}
+		}
+	}
+}
+
 // An ACLResult is the result of creating one ACL.
 type ACLResult struct {
 	Created bool // false if it already existed
@@ -48,7 +71,7 @@ type ACLResult struct {
 
 // CreateACLs adds the ACLs that are valid and new, and returns a result for each. (Kafka class AclControlManager.)
 func (c *Controller) CreateACLs(ctx context.Context, list []acl.Binding) ([]ACLResult, error) {
-	return decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, []ACLResult, error) {
+	return decideWithinMemory(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, []ACLResult, error) {
 		return createACLs(img, list, g)
 	})
 }
@@ -64,10 +87,7 @@ func createACLs(
 	missing := make(map[acl.Binding]bool, len(list))
 	source := g.source()
 	for _, b := range list {
-		missing[b] = true
-	}
-	for r := range img.ACLs() {
-		delete(missing, BindingOf(r))
+		missing[b] = findACL(img, b) == nil
 	}
 	results = make([]ACLResult, len(list))
 	for i, b := range list {
@@ -105,19 +125,35 @@ func deleteACLs(img *metadata.Image, filters []acl.Filter) (records []metadata.R
 	selected := make([][]acl.Binding, len(filters))
 	count := 0
 	ids := map[uuid.UUID]bool{}
+	take := func(filter int, r *metadata.AccessControlEntryRecord) {
+		selected[filter] = append(selected[filter], BindingOf(r))
+		ids[r.ID] = true
+		count++
+	}
+	var inexact []int // they share one visit of all ACLs
+	for i := range filters {
+		if _, isExact := filters[i].Exact(); !isExact {
+			inexact = append(inexact, i)
+			continue
+		}
+		for r := range SelectACLs(img, &filters[i]) {
+			take(i, r)
+		}
+	}
 	for r := range img.ACLs() {
+		if len(inexact) == 0 || count > recordsMax {
+			break
+		}
 		b := BindingOf(r)
-		for i := range filters {
+		for _, i := range inexact {
 			if filters[i].Selects(&b) {
-				selected[i] = append(selected[i], b)
-				ids[r.ID] = true
-				count++
+				take(i, r)
 			}
 		}
-		if count > recordsMax {
-			return nil, nil, reject(InvalidRequest, "Cannot remove more than %d acls in a single delete operation.",
-				recordsMax)
-		}
+	}
+	if count > recordsMax {
+		return nil, nil, reject(InvalidRequest, "Cannot remove more than %d acls in a single delete operation.",
+			recordsMax)
 	}
 	for _, list := range selected {
 		slices.SortFunc(list, acl.Binding.Compare)

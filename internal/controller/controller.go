@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/quota"
 	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/random"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 )
 
 // A Quorum commits metadata records. *quorum.Quorum implements it.
@@ -34,6 +35,9 @@ type Options struct {
 	Random io.Reader        // must not fail; nil means the host's
 	Now    func() time.Time // time.Now when nil
 	Logger *slog.Logger     // nil discards log messages
+
+	// Memory learns which clients add ACLs, users, tokens, quotas and configs. It may be nil.
+	Memory *statebudget.Account
 
 	// ConfirmLeadership returns an error unless this node is still the active controller. Nil means that it always is.
 	ConfirmLeadership func(context.Context) error
@@ -98,6 +102,9 @@ type Rules struct {
 	// HasRoomForPartitions reports whether the disk of the metadata log has space for count new partitions. It may be
 	// nil.
 	HasRoomForPartitions func(count int) bool
+
+	// OwnHeap returns this node's ID and the heap limit of its state, which exists even if it announces none. It may be nil.
+	OwnHeap func() (node int32, heap int64)
 
 	Tokens TokenRules
 

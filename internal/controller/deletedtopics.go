@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -103,7 +104,7 @@ func beginGracePeriods(img *metadata.Image, deleted []*metadata.Topic, g *decisi
 	kept := 0
 	size := 0
 	partitions := 0
-	access := newAccessStore(img)
+	access := newAccessStore(img, deleted)
 	for _, t := range deleted {
 		grace, err := undeletestate.Grace(img, img.TopicConfigs(t.Name))
 		partitions += len(t.Partitions)
@@ -151,19 +152,32 @@ func beginGracePeriods(img *metadata.Image, deleted []*metadata.Topic, g *decisi
 type accessStore struct {
 	acls *acl.Index
 	size int // of what it has returned
+
+	clusterHasACLs bool
 }
 
-func newAccessStore(img *metadata.Image) *accessStore {
+// newAccessStore indexes only the ACLs that apply to the topics, because the others can take a good part of the memory.
+func newAccessStore(img *metadata.Image, topics []*metadata.Topic) *accessStore {
+	var names []string
+	for _, t := range topics {
+		names = append(names, t.Name)
+	}
+	slices.Sort(names)
 	var list []acl.Binding
 	for r := range img.ACLs() {
-		list = append(list, BindingOf(r))
+		b := BindingOf(r)
+		i, isNamed := slices.BinarySearch(names, b.Name)
+		isPrefix := b.Kind == acl.Prefixed && i < len(names) && strings.HasPrefix(names[i], b.Name)
+		if b.Type == acl.Topic && (isNamed || isPrefix || b.CoversAllTopics()) {
+			list = append(list, b)
+		}
 	}
-	return &accessStore{acls: acl.IndexOf(list)}
+	return &accessStore{acls: acl.IndexOf(list), clusterHasACLs: img.NumACLs() > 0}
 }
 
 // of returns the value of undeletestate.Details.Access, and the bytes that count towards deletedACLBytesMax.
 func (s *accessStore) of(name string) (_ *undeletestate.Access, size int) {
-	if s.acls.Size() == 0 {
+	if !s.clusterHasACLs {
 		return nil, 0
 	}
 	a := undeletestate.AccessOf(s.acls.OfTopic(name))

@@ -8,7 +8,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
-	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 // changeAccess changes the ACLs, quotas and group entries of a mirror. It rejects single quotas and configs, by their
@@ -46,22 +45,20 @@ func (d *mirrorDecision) changeAccess(a *mirrorstate.Access) error {
 	if len(d.records) > recordsMax {
 		return tooMany()
 	}
-	return nil
+	_, err := admitMetadata(d.img, d.records, &d.g.Rules)
+	return err
 }
 
 func (d *mirrorDecision) changeACLs(changes []mirrorstate.ACLChange) error {
 	if len(changes) == 0 {
 		return nil
 	}
-	existing := map[acl.Binding]uuid.UUID{}
 	seen := map[acl.Binding]bool{}
-	for r := range d.img.ACLs() {
-		existing[BindingOf(r)] = r.ID
-	}
 	for _, c := range changes {
 		b := c.Binding
 		id := d.mirror.ACLID(b)
-		local, exists := existing[b]
+		local := findACL(d.img, b)
+		exists := local != nil
 		switch {
 		case seen[b]:
 			// A second record for the same ACL could not be applied.
@@ -69,7 +66,7 @@ func (d *mirrorDecision) changeACLs(changes []mirrorstate.ACLChange) error {
 			d.records = append(d.records, &metadata.RemoveAccessControlEntryRecord{ID: id})
 		case c.Remove:
 			// No ACL has the mirror's ID, so the mirror has not added this one and must not remove it.
-		case exists && local == id:
+		case exists && local.ID == id:
 			// It is already copied.
 		case exists && !d.mirror.Failback:
 			// It stays a local ACL. Only a failback takes those over, so that they follow the source.
@@ -80,7 +77,7 @@ func (d *mirrorDecision) changeACLs(changes []mirrorstate.ACLChange) error {
 			return fmt.Errorf("the ACL %.500s has a CIDR block, which needs metadata version 4.4-IV1 or higher on this cluster",
 				b)
 		case exists: // Kafka rejects a second record with the same ACL, so the removal comes first
-			d.records = append(d.records, &metadata.RemoveAccessControlEntryRecord{ID: local}, aclRecord(id, b))
+			d.records = append(d.records, &metadata.RemoveAccessControlEntryRecord{ID: local.ID}, aclRecord(id, b))
 		default:
 			d.records = append(d.records, aclRecord(id, b))
 		}

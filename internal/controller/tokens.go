@@ -42,7 +42,7 @@ type Token = metadata.DelegationTokenRecord
 // CreateToken creates a token with the owner, requester and renewers of t, and assigns its ID and timestamps. A
 // lifetime below 1 selects the maximum.
 func (c *Controller) CreateToken(ctx context.Context, t Token, lifetimeMs int64) (*Token, error) {
-	return decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, *Token, error) {
+	return decideWithinMemory(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, *Token, error) {
 		return createToken(img, t, lifetimeMs, g)
 	})
 }

@@ -499,6 +499,9 @@ func (e *edit) finish(offset int64, epoch int32) (*Image, *Delta, error) {
 	d.sortTopics()
 	img.order = img.order.after(d)
 	d.Configs = compactResources(d.Configs)
+	e.indexACLs()
+	img.footprint.count(e.before, d, -1)
+	img.footprint.count(img, d, 1)
 	return img, d, nil
 }
 

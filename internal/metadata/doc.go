@@ -37,6 +37,7 @@
 //     sorts all topics nor visits all partitions.
 //   - Each topic has a bit mask of the brokers of each partition, and counts the partitions that need an election. The
 //     controller therefore visits all topics, but reads few unaffected partitions.
+//   - An image finds an ACL by its contents, and keeps its Footprint up to date, so a change visits no other ACL.
 //   - An image counts the partitions of each leader and follower, so the failure detector scans no partitions.
 //   - The larger operations of the maps are generic functions instead of methods, which compiles faster
 //     (docs/internals/request-paths.md#performance).

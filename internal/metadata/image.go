@@ -45,6 +45,8 @@ type Image struct {
 	origins      cowMap[ConfigResource, []keyOrigin]
 	clientQuotas cowMap[QuotaKey, *ClientQuota]
 	acls         cowMap[uuid.UUID, *AccessControlEntryRecord]
+	aclsByHash   cowMap[uint64, []*AccessControlEntryRecord] // see hashOfACL
+	footprint    Footprint
 	scram        cowMap[ScramKey, *UserScramCredentialRecord]
 	tokens       cowMap[string, *DelegationTokenRecord]
 	zkMigration  *ZkMigrationStateRecord // kept so that snapshots preserve it

@@ -53,7 +53,7 @@ var (
 	connectionsKilled = counter("kafka_network_socketserver_expiredconnectionskilledcount",
 		"Connections closed because they were idle for connections.max.idle.ms.")
 	connectionsDisplaced = counter("gregor_connections_displaced_total",
-		"Idle connections closed to free file descriptors for new connections.")
+		"Connections closed to free file descriptors or memory for other connections.")
 	requestBuffers = gauge("gregor_request_buffer_bytes",
 		"Memory used by large requests that are being read or processed.")
 	requestBuffersMax = gauge("gregor_request_buffer_max_bytes",

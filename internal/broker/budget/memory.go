@@ -52,6 +52,9 @@ var (
 	QuotaSensorsShare   = Share{64, mebibyte, quota.DefaultSensorMemory, quota.DefaultSensorMemory} // for each kind of quota
 )
 
+// connectionBuffersShare limits the buffers of requests and responses that are too small for their pools. They count as state.
+var connectionBuffersShare = Share{4, 8 * mebibyte, 0, 0}
+
 // oneRequestShare limits a single request, which is charged to the shares of requests and responses.
 var oneRequestShare = Share{4, 8 * mebibyte, 0, api.DefaultRequestMemoryMax}
 

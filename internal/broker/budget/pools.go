@@ -94,6 +94,7 @@ func (p *Pools) Registry(c *config.Broker) host.Memory {
 // NewServer returns a server whose memory follows the heap limit. The controller listeners have their own server, so that
 // the clients of a combined node cannot use up the memory that its controller needs.
 func (p *Pools) NewServer(c *config.Broker, w wire.Config) *wire.Server {
+	w.State = p.State.Account(statebudget.Connections)
 	server := wire.NewServer(w)
 	p.Follow(func() {
 		m := p.Limits(c)
@@ -102,6 +103,8 @@ func (p *Pools) NewServer(c *config.Broker, w wire.Config) *wire.Server {
 			HeldMax:       heldRequestMax(m.OneRequest, p.Heap()),
 			ResponseBytes: m.Responses,
 			PendingBytes:  int(UnauthenticatedShare.Of(p.Heap())),
+
+			ConnectionBufferBytes: connectionBuffersShare.Of(p.State.Heap()),
 		})
 	})
 	return server

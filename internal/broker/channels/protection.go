@@ -56,9 +56,11 @@ func CheckProtection(c *config.Broker, img *metadata.Image, node int32) error {
 	}
 	const meant = " If that is meant, set " + AcceptOpenAccessKey + "=true; see docs/security.md#restarts"
 	hasAuthorizer := protectionOf(c).Has(accessstate.Authorizer)
-	if reason := accessstate.NeedsAuthorizer(img, node); reason != "" && !hasAuthorizer {
-		return fmt.Errorf("no authorizer is configured, but %s, so clients could read records that are closed to them. "+
-			"Start with the cluster's configuration, or set authorizer.class.name=%s and super.users."+meant, reason, config.StandardAuthorizer)
+	if !hasAuthorizer { // first, because this check follows each change of an ACL, and the reason may need all of them
+		if reason := accessstate.NeedsAuthorizer(img, node); reason != "" {
+			return fmt.Errorf("no authorizer is configured, but %s, so clients could read records that are closed to them. "+
+				"Start with the cluster's configuration, or set authorizer.class.name=%s and super.users."+meant, reason, config.StandardAuthorizer)
+		}
 	}
 	if err := checkGuardKeys(c, img.Broker(node)); err != nil {
 		return err
@@ -67,15 +69,15 @@ func CheckProtection(c *config.Broker, img *metadata.Image, node int32) error {
 	if open == nil {
 		return nil
 	}
-	gains := !hasAuthorizer || anonymousGains(c, img)
+	gains := func() bool { return !hasAuthorizer || anonymousGains(c, img) } // it visits all ACLs
 	inherited := accessstate.Inherited(img, node).Logins()
 	// As in acl.Widens, that super user stands for the brokers only if the cluster of the backup had a listener for it too.
 	superUserGains := slices.Contains(c.SuperUsers(), string(security.Anonymous)) && (logins(c) == acl.NoLogins || inherited == acl.OnlyLogins)
 	reason := accessstate.NeedsLogin(img, node)
 	switch {
-	case logins(c) < inherited && (gains || superUserGains):
+	case logins(c) < inherited && (superUserGains || gains()):
 		reason = "the cluster of the backup needed one"
-	case reason == "" || !gains:
+	case reason == "" || !gains():
 		return nil
 	}
 	forClients := max(0, slices.IndexFunc(open, func(l config.Listener) bool { return l.Name != c.InterBrokerListener() }))

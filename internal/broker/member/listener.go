@@ -33,7 +33,7 @@ func (m *Member) Bind(ctx context.Context, c *config.Broker, pools *budget.Pools
 		return nil
 	})
 	server := pools.NewServer(c, wire.Config{
-		Handler: handler, Security: m.opts.Channels.ListenerSecurity(m.Sockets, m),
+		Handler: handler, Security: m.opts.Channels.ListenerSecurity(m.Sockets, m), IsNode: m.opts.Channels.IsNode,
 		MaxRequestSize: c.Int("socket.request.max.bytes"), IdleTimeout: c.Milliseconds("connections.max.idle.ms"), Logger: m.opts.Logger,
 	})
 	m.Server = server

@@ -11,9 +11,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 )
 
-// ConnectionBytes is the memory of an active connection.
-const ConnectionBytes = 64 << 10
-
 // warningDivisor is the part of the heap limit from which Memory warns.
 const warningDivisor = 4
 
@@ -25,18 +22,15 @@ func HeapForReplicas(replicas int) int64 {
 	return warningDivisor * (controller.ReplicaBytes + controller.PartitionBytes) * int64(replicas)
 }
 
-// Memory warns if partitions and connections take more than a quarter of the heap limit, which is 0 if there is none. That is
+// Memory warns if partitions take more than a quarter of the heap limit, which is 0 if there is none. That is
 // before the controller rejects new partitions.
-func Memory(img *metadata.Image, broker int32, connections int, heap int64) []problem.Problem {
-	state := controller.StateBytes(img, broker) + ConnectionBytes*int64(connections)
+func Memory(img *metadata.Image, broker int32, heap int64) []problem.Problem {
+	state := controller.StateBytes(img, broker)
 	if heap == 0 || state <= heap/warningDivisor {
 		return nil
 	}
-	users := human.Count(img.ReplicaCounts(broker).Replicas, "replica")
-	if connections > 0 {
-		users += " and " + human.Count(connections, "connection")
-	}
-	cause := fmt.Sprintf("%s need a heap limit of %s, but this node has %s", users, human.Bytes(warningDivisor*state), human.Bytes(heap))
+	replicas := human.Count(img.ReplicaCounts(broker).Replicas, "replica")
+	cause := fmt.Sprintf("%s need a heap limit of %s, but this node has %s", replicas, human.Bytes(warningDivisor*state), human.Bytes(heap))
 	return []problem.Problem{problem.MemoryShort.New(cause, "raise its memory limit, delete topics, or add brokers and run gregor cluster rebalance")}
 }
 

@@ -61,18 +61,22 @@ type Conn struct {
 	software    atomic.Pointer[Software]
 	pinned      atomic.Bool // see Request.Pin
 	application atomic.Bool // see Request.MarkApplication
+	node        atomic.Bool // see Config.IsNode
+	cost        int64       // the fixed memory, or 0 once displaced; guarded by Server.mu
 	number      int64       // sequence number of the accept; set before the connection is served
 	displaced   bool        // closed to make room for another connection; guarded by Server.mu
 
 	// Read by the reaper: the tick of the last read, whether a request is being handled, and whether a long frame is
 	// being read.
-	lastTick    atomic.Int64
-	busy        atomic.Bool
-	hadRequest  atomic.Bool // the client has sent at least one request
-	served      atomic.Bool // a request other than ApiVersions has a response
-	readingLong atomic.Bool
-	reauth      reauth
-	credential  credential
+	lastTick     atomic.Int64
+	busy         atomic.Bool
+	hadRequest   atomic.Bool // the client has sent at least one request
+	served       atomic.Bool // a request other than ApiVersions has a response
+	readingLong  atomic.Bool
+	buffers      atomic.Int64 // see countBuffers
+	buffersSince atomic.Int64 // the tick since which buffers is not 0
+	reauth       reauth
+	credential   credential
 }
 
 // Software is the name and version that a client reports in ApiVersions.
@@ -126,6 +130,7 @@ func (c *Conn) serve() {
 	c.endFrame()
 	c.in.release()
 	c.out.release()
+	c.setBuffers(0)
 	if limit, ok := errors.AsType[*LimitError](err); ok && limit.Limit == LimitRequestSize {
 		c.reportLimit(limit, nil) // the header was not read
 	} else if ok {
@@ -168,7 +173,7 @@ const ErrStarting = UnavailableError("still starting up")
 // isDisconnect reports whether err is an ordinary end of a connection, which is not worth logging.
 func isDisconnect(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, context.Canceled) ||
-		errors.Is(err, ErrStarting) || err == errTakenOver || err == errAuthLogged || err == errCredentialEnded ||
+		errors.Is(err, ErrStarting) || errors.Is(err, errRejected) || err == errTakenOver || err == errAuthLogged || err == errCredentialEnded ||
 		errors.Is(err, os.ErrDeadlineExceeded) || neterr.Broken(err)
 }
 
@@ -182,6 +187,7 @@ func (c *Conn) loop() error {
 			return err
 		}
 		c.busy.Store(true)
+		c.countBuffers(true)
 		if !c.hadRequest.Load() {
 			c.hadRequest.Store(true)
 		}
@@ -232,10 +238,14 @@ func (c *Conn) handle(frame []byte) error {
 	if err := c.credential.beginRequest(r.Key); err != nil {
 		return err
 	}
-	if c.client != string(clientID) {
+	isNewClient := c.client != string(clientID)
+	if isNewClient {
 		c.client = string(clientID)
 	}
 	r.ClientID, r.Listener, r.Conn, r.Received = c.client, c.listener, c, metrics.StartStopwatch()
+	if isNode := c.server.cfg.IsNode; isNewClient && isNode != nil {
+		c.node.Store(isNode(r))
+	}
 	r.Spooled = c.in.spooled
 	if r.Spooled != nil {
 		r.Size = c.in.spooledSize
@@ -303,6 +313,8 @@ func (c *Conn) handOver() error {
 	}
 	c.endFrame()
 	c.in.release()
+	c.setBuffers(0)
+	c.node.Store(true) // only a voter can take a connection over
 	if c.tls != nil {
 		c.tls.reader = nil
 	}
@@ -328,6 +340,7 @@ func (c *Conn) flush() error {
 	if len(c.out.Buf) == 0 {
 		return nil
 	}
+	c.countBuffers(c.in.r < c.in.w || c.busy.Load())
 	err := c.send(&c.out, len(c.out.Buf))
 	c.out.release()
 	return err

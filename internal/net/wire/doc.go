@@ -41,7 +41,8 @@
 // The server limits the number of connections, connections per address, frame size, deferred responses per connection
 // and idle time. Two pools limit memory. One is for long frames, which are charged as their bytes arrive. The other is
 // for large responses, which are charged before they are built (Request.Reserve) and until they are sent. A malformed
-// frame or header closes only its own connection. docs/limits.md lists the values.
+// frame or header closes only its own connection. connmemory.go limits the memory of the connections themselves.
+// docs/limits.md lists the values.
 //
 // # Requests that wait for memory
 //

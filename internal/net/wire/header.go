@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/support/metrics"
 	"github.com/gregor-kafka/gregor/internal/support/security"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 )
 
 // A Request is one client request. The Request and its Body are valid only until the Handler returns, so the Handler
@@ -57,11 +58,22 @@ func (r *Request) Pin() {
 }
 
 // MarkApplication records that the connection is that of a producer or a consumer, and not of a broker or an admin client.
-func (r *Request) MarkApplication() {
-	if c := r.Conn; c != nil && !c.application.Load() {
-		c.application.Store(true)
+// It fails if their connections have no memory left. The Handler must then return the error, which ends the connection.
+func (r *Request) MarkApplication() error {
+	c := r.Conn
+	if c == nil || c.application.Load() {
+		return nil
 	}
+	by := statebudget.Creator{Principal: r.Caller.Principal, ClientID: r.ClientID}
+	if err := c.server.admitApplication(c, by); err != nil {
+		c.server.cfg.State.Warn(c.server.cfg.Logger, err, by)
+		return errRejected
+	}
+	return nil
 }
+
+// errRejected is logged where it arises, with a limited rate.
+const errRejected = UnavailableError("the connections of producers and consumers have reached their memory limit")
 
 // Flexible reports whether the body uses compact lengths and tags.
 func (r *Request) Flexible() bool { return flexible(r.Key, r.Version) }

@@ -106,6 +106,7 @@ func (c *Conn) initReader() {
 			return true
 		}
 		c.in.releaseIfEmpty()
+		c.countBuffers(true)
 		return false
 	}
 	rd.readLong = func(fd uintptr) bool {
@@ -146,6 +147,7 @@ func (c *Conn) read(n int) (int, error) {
 	}
 	c.in.frames = 0
 	if c.raw == nil {
+		c.countBuffers(c.in.r < c.in.w)
 		return c.readStream(c.in.room(n))
 	}
 	c.rd.want = n
@@ -228,6 +230,7 @@ func (c *Conn) beginLongFrame(size int) error {
 		return err
 	}
 	c.in.release()
+	c.countBuffers(false)
 	c.in.share.beginIdle()
 	return nil
 }

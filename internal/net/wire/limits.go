@@ -43,6 +43,7 @@ const AllListeners = ""
 var (
 	errClosing          = errors.New("the server is shutting down")
 	errConnectionsPerIP = errors.New("too many connections from this address (max.connections.per.ip)")
+	errMemory           = errors.New("all memory for connections is in use")
 	errDescriptors      = errors.New("all file descriptors for connections are in use and no connection is idle; raise ulimit -n")
 )
 
@@ -68,6 +69,8 @@ func (s *Server) rejectionLocked(c *Conn) error {
 		return errConnectionsPerIP
 	case limits.Descriptors > 0 && len(s.mu.conns)-s.mu.displaced >= limits.Descriptors && !s.displaceLocked():
 		return errDescriptors
+	case !s.makeRoomForLocked(c):
+		return errMemory
 	}
 	return nil
 }
@@ -128,10 +131,15 @@ func (s *Server) closeIdlestLocked(among func(*Conn) bool) bool {
 }
 
 func (s *Server) closeForOtherLocked(c *Conn) {
+	s.chargeLocked(c, -c.cost)
 	c.displaced = true
 	s.mu.displaced++
 	c.cancel()
-	c.nc.Close()
+	if c.served.Load() {
+		c.nc.Close()
+	} else {
+		c.reset()
+	}
 }
 
 // isIdle reports whether the connection may be displaced, because it has sent no request yet or none recently. The

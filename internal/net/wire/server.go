@@ -17,6 +17,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/diskqueue"
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
 	"github.com/gregor-kafka/gregor/internal/support/periodic"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 )
 
 // A Handler processes requests. It is called concurrently, but with only one request of each connection at a time.
@@ -39,6 +40,11 @@ type Config struct {
 	Disk               *diskqueue.Queue // limits the threads in sendfile; may be nil
 
 	Memory // until Server.SetMemory
+
+	// State counts and limits the memory of the connections. It may be nil.
+	State *statebudget.Account
+	// IsNode reports whether a request comes from another node. It is called when a connection has a new client ID, and may be nil.
+	IsNode func(*Request) bool
 }
 
 // How many seconds a client may take to send a long request, or to read a large response, while other requests are
@@ -76,6 +82,10 @@ type Server struct {
 	requests, responses pool
 	exceeded            exceeded
 
+	// The sum of Conn.buffers, its limit, and the signal for the reaper that it is exceeded.
+	buffers, buffersMax atomic.Int64
+	buffersShort        chan struct{}
+
 	pending    pendingAuth
 	failures   failures
 	closings   failures      // connections that ended with an error
@@ -100,6 +110,8 @@ type Server struct {
 		displaced  int        // connections in conns that were displaced but have not exited yet
 		held       int        // throttled connections, which are not in conns; see holdLocked
 		rate       quota.Rate // connection rate of all listeners except the protected one
+		cost       fixedCost
+		accounted  connectionUse // in Config.State, in addition to cost
 	}
 }
 
@@ -107,6 +119,7 @@ type Server struct {
 func NewServer(cfg Config) *Server {
 	s := &Server{cfg: cfg.withDefaults()}
 	s.room.L = &s.mu
+	s.buffersShort = make(chan struct{}, 1)
 	s.pending.byAddr, s.pending.heavy = map[netip.Addr]*pendingQueue{}, map[*pendingQueue]bool{}
 	s.handshakes = make(chan struct{}, max(runtime.GOMAXPROCS(0)-1, 1))
 	s.requests.graceSeconds, s.responses.graceSeconds = requestGraceSeconds, responseGraceSeconds
@@ -169,6 +182,9 @@ func (s *Server) open(name string, nc net.Conn) {
 			c.reset()
 		case errDescriptors:
 			s.warnOfDescriptors("rejecting new connections", err)
+		case errMemory:
+			c.reset()
+			s.cfg.State.Warn(s.cfg.Logger, s.cfg.State.Full(), statebudget.Creator{})
 		default:
 			s.cfg.Logger.Warn("connection rejected", "client", nc.RemoteAddr(), "listener", name, "err", err)
 		}
@@ -259,6 +275,7 @@ func (s *Server) add(c *Conn) error {
 	c.number = s.mu.accepted
 	s.mu.conns[c] = struct{}{}
 	s.mu.perIP[c.addr]++
+	s.chargeLocked(c, c.initialCost())
 	if c.security != nil {
 		c.pending = s.pending.enter(c) // now, so that the next connection can displace it
 	}
@@ -270,6 +287,7 @@ func (s *Server) remove(c *Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.mu.conns, c)
+	s.chargeLocked(c, -c.cost)
 	s.countLocked(c.listener).open--
 	s.room.Broadcast()
 	if c.displaced {
@@ -293,22 +311,47 @@ const (
 // clients that have disconnected.
 func (s *Server) reap() {
 	requests, responses := shortage{limit: LimitRequestBytes}, shortage{limit: LimitResponseBytes}
-	for periodic.Wait(s.ctx, time.Second) {
+	for s.awaitTick() {
 		now, stalled := s.tick.Add(1), int64(stalledAfter)
 		if s.requests.exhausted() {
 			stalled = stalledAfterContended
 		}
+		var use connectionUse
 		s.mu.Lock()
 		for c := range s.mu.conns {
 			c.reap(now, stalled)
 			c.reapReauth(now)
 			c.reapCredential(now)
+			use.add(c)
 		}
+		s.accountLocked(use)
+		s.closeIdleLocked(&use)
+		s.accountLocked(use)
 		s.mu.Unlock()
+		if most := s.buffersMax.Load(); most > 0 && use.buffers > most {
+			s.limitBuffers()
+		}
 		evict(s.requests.victims(now), LimitRequestBytes, "is slow to send its request or waits in a fetch")
 		evict(s.responses.victims(now), LimitResponseBytes, "is slow to read its response or waits in a fetch")
 		requests.observe(s.cfg.Logger, now, s.requests.stats())
 		responses.observe(s.cfg.Logger, now, s.responses.stats())
+	}
+}
+
+// awaitTick waits for the next second, and reports whether the server is still running. Meanwhile it limits the buffers,
+// which can grow much faster.
+func (s *Server) awaitTick() bool {
+	timer := time.NewTimer(periodic.Delay(time.Second))
+	defer timer.Stop()
+	for {
+		select {
+		case <-timer.C:
+			return true
+		case <-s.ctx.Done():
+			return false
+		case <-s.buffersShort:
+			s.limitBuffers()
+		}
 	}
 }
 

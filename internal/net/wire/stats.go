@@ -17,7 +17,7 @@ type Stats struct {
 	Listeners []ListenerStats
 	Software  []SoftwareStats // connections by client software
 	Killed    int64           // connections that were closed because they were idle or stalled
-	Displaced int64           // connections closed to free file descriptors
+	Displaced int64           // connections closed to free file descriptors or memory
 
 	Requests  PoolStats        // long frames that are being read or handled
 	Responses PoolStats        // large responses that are being built or sent

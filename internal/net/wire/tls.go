@@ -22,6 +22,7 @@ type transport struct {
 	hasTurn bool
 	reader  *Conn // set while the Conn reads requests
 	drained bool  // the last read emptied the socket
+	bulk    bool  // tlsBulkBytes are charged
 	first   [4]byte
 
 	// mu is needed because crypto/tls also writes while it reads, for alerts and key updates.
@@ -78,6 +79,11 @@ func (t *transport) Read(p []byte) (int, error) {
 		if t.drained {
 			c.in.frames = 0
 		}
+		if !t.bulk && len(p) > recordSize/2 {
+			t.bulk = true
+			c.charge(tlsBulkBytes)
+		}
+		c.countBuffers(true)
 	}
 	t.endTurn()
 	n, err := t.Conn.Read(p)

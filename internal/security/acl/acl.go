@@ -206,6 +206,16 @@ func (f *Filter) Known() bool {
 	return known(f.Type) && known(f.Kind) && known(f.Operation) && known(f.Permission)
 }
 
+// Exact returns the only binding that the filter can match, if it names every part of one.
+func (f *Filter) Exact() (b Binding, ok bool) {
+	hasNames := f.Name != nil && f.Principal != nil && f.Host != nil
+	isPattern := f.Kind == Literal || f.Kind == Prefixed
+	if !hasNames || !isPattern || f.Type == Any || f.Operation == Any || f.Permission == Any {
+		return b, false
+	}
+	return Binding{Pattern{f.Type, f.Kind, *f.Name}, security.Principal(*f.Principal), *f.Host, f.Operation, f.Permission}, true
+}
+
 // Selects reports whether the filter matches a binding.
 func (f *Filter) Selects(b *Binding) bool {
 	is := func(want *string, text string) bool { return want == nil || *want == text }

@@ -198,7 +198,7 @@ func BenchmarkAuthorize(b *testing.B) {
 		})
 	}
 	b.Run("a map, for comparison", func(b *testing.B) {
-		byName := z.index.Load().types[Topic].literal
+		byName := maps.Collect(z.index.Load().types[Topic].literal.all)
 		for i := range uint(b.N) {
 			if byName[list[i&8191].Name] == nil {
 				b.Fatal("not found")

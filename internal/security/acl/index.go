@@ -1,7 +1,6 @@
 package acl
 
 import (
-	"maps"
 	"net/netip"
 	"slices"
 	"sort"
@@ -12,7 +11,7 @@ import (
 // An Index is an immutable set of ACLs, indexed by resource pattern. The zero value is empty.
 type Index struct {
 	types      [User + 1]patterns
-	principals map[security.Principal]principalRef
+	principals sharded[security.Principal, principalRef]
 	last       principalID // most recently assigned ID
 	size       int
 	generation uint64 // incremented by With
@@ -33,9 +32,22 @@ type principalRef struct {
 
 // patterns holds the ACLs of one resource type.
 type patterns struct {
-	literal, prefixed map[string]rules
-	wildcard          rules // shortcut for literal[Wildcard]
+	literal, prefixed sharded[string, rules]
+	wildcard          rules // shortcut for the literal Wildcard
 	lengths           []int // distinct lengths of the prefixes, ascending
+	ofLength          []int // the number of prefixes for each of lengths
+}
+
+// countPrefix adds change to the number of prefixes of a length. The two lists must not be shared with another Index.
+func (p *patterns) countPrefix(length, change int) {
+	i, found := slices.BinarySearch(p.lengths, length)
+	if !found {
+		p.lengths, p.ofLength = slices.Insert(p.lengths, i, length), slices.Insert(p.ofLength, i, 0)
+	}
+	p.ofLength[i] += change
+	if p.ofLength[i] == 0 {
+		p.lengths, p.ofLength = slices.Delete(p.lengths, i, i+1), slices.Delete(p.ofLength, i, i+1)
+	}
 }
 
 // rules holds the ACLs of one pattern, sorted by principal ID. The maps never contain an empty list.
@@ -95,7 +107,6 @@ func (x *Index) Size() int { return x.size }
 // With returns a new Index with the given ACLs removed and added. It shares the rules of unchanged patterns with x.
 func (x *Index) With(removed, added []Binding) *Index {
 	next, own, copied := *x, map[Pattern]bool{}, map[*patterns]bool{}
-	next.principals = clone(x.principals)
 	next.generation++
 	next.size += len(added) - len(removed)
 	for i, b := range slices.Concat(removed, added) {
@@ -104,36 +115,29 @@ func (x *Index) With(removed, added []Binding) *Index {
 		}
 		p := &next.types[b.Type]
 		if !copied[p] {
-			p.literal, p.prefixed, copied[p] = clone(p.literal), clone(p.prefixed), true
+			p.lengths, p.ofLength, copied[p] = slices.Clone(p.lengths), slices.Clone(p.ofLength), true
 		}
 		next.change(b, i >= len(removed), own[b.Pattern])
 		own[b.Pattern] = true
 	}
 	for p := range copied {
-		lengths := map[int]bool{}
-		for name := range p.prefixed {
-			lengths[len(name)] = true
-		}
-		p.wildcard, p.lengths = p.literal[Wildcard], slices.Sorted(maps.Keys(lengths))
+		p.wildcard = p.literal.at(Wildcard)
+		p.literal.seal()
+		p.prefixed.seal()
 	}
+	next.principals.seal()
 	return &next
-}
-
-func clone[K comparable, V any](m map[K]V) map[K]V {
-	if m == nil {
-		return map[K]V{}
-	}
-	return maps.Clone(m)
 }
 
 // change adds or removes a binding. own reports that the rules of its pattern are not shared with another Index, so
 // they can be modified in place.
 func (x *Index) change(b Binding, add, own bool) {
-	byName := x.types[b.Type].literal
+	p := &x.types[b.Type]
+	byName := &p.literal
 	if b.Kind == Prefixed {
-		byName = x.types[b.Type].prefixed
+		byName = &p.prefixed
 	}
-	list, n := byName[b.Name], x.principals[b.Principal]
+	list, n := byName.at(b.Name), x.principals.at(b.Principal)
 	if !own {
 		list = slices.Clone(list)
 	}
@@ -149,13 +153,19 @@ func (x *Index) change(b Binding, add, own bool) {
 		list = slices.Delete(list, start+i, start+i+1)
 		n.count--
 	}
-	x.principals[b.Principal] = n
 	if n.count == 0 {
-		delete(x.principals, b.Principal)
+		x.principals.remove(b.Principal)
+	} else {
+		x.principals.put(b.Principal, n)
 	}
-	byName[b.Name] = list
+	prefixes := p.prefixed.size
 	if len(list) == 0 {
-		delete(byName, b.Name)
+		byName.remove(b.Name)
+	} else {
+		byName.put(b.Name, list)
+	}
+	if p.prefixed.size != prefixes {
+		p.countPrefix(len(b.Name), p.prefixed.size-prefixes)
 	}
 }
 
@@ -176,15 +186,15 @@ type Finding struct {
 // Find looks up the ACL that decides an action.
 func (x *Index) Find(c *security.Caller, a Action) Finding { return x.find(c, x.idOf(c), a) }
 
-func (x *Index) idOf(c *security.Caller) principalID { return x.principals[c.Principal].principalID }
+func (x *Index) idOf(c *security.Caller) principalID { return x.principals.at(c.Principal).principalID }
 
 func (x *Index) find(c *security.Caller, id principalID, a Action) (f Finding) {
 	p := &x.types[a.Type]
-	f.consult(p.literal[a.Name], id, c, a.Operation)
+	f.consult(p.literal.at(a.Name), id, c, a.Operation)
 	f.consult(p.wildcard, id, c, a.Operation)
 	for _, n := range p.lengths {
 		if n <= len(a.Name) {
-			f.consult(p.prefixed[a.Name[:n]], id, c, a.Operation)
+			f.consult(p.prefixed.at(a.Name[:n]), id, c, a.Operation)
 		}
 	}
 	return f
@@ -214,8 +224,8 @@ func (f *Finding) apply(r rules, id principalID, c *security.Caller, op Operatio
 // those resources (KIP-679).
 func (x *Index) allowsSome(c *security.Caller, op Operation, t ResourceType) bool {
 	id := x.idOf(c)
-	for suffix, byName := range map[string]map[string]rules{"": x.types[t].literal, "\x00": x.types[t].prefixed} { // the suffix makes a name that no narrower ACL denies
-		for name, r := range byName {
+	for suffix, byName := range map[string]*sharded[string, rules]{"": &x.types[t].literal, "\x00": &x.types[t].prefixed} { // the suffix makes a name that no narrower ACL denies
+		for name, r := range byName.all {
 			var own Finding
 			own.consult(r, id, c, op)
 			if own.By != nil && !x.Find(c, Action{op, t, name + suffix}).Denied {

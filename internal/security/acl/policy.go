@@ -66,10 +66,10 @@ func (x *Index) OfTopic(name string) (list []Binding) {
 		return nil
 	}
 	p := &x.types[Topic]
-	all := slices.Concat(p.literal[name], p.wildcard)
+	all := slices.Concat(p.literal.at(name), p.wildcard)
 	for _, n := range p.lengths {
 		if n <= len(name) {
-			all = append(all, p.prefixed[name[:n]]...)
+			all = append(all, p.prefixed.at(name[:n])...)
 		}
 	}
 	for _, r := range all {

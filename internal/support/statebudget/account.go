@@ -46,6 +46,13 @@ func (a *Account) SetIdle(bytes int64) {
 	}
 }
 
+// AddIdle is like SetIdle, for one of several owners.
+func (a *Account) AddIdle(bytes int64) {
+	if a != nil && bytes != 0 {
+		a.idle.Add(bytes)
+	}
+}
+
 // SetPart scales the limit, for state that a failover can move to another node: that node must be able to hold this
 // state besides its own. part is above 0, and at most 1.
 func (a *Account) SetPart(part float64) {
@@ -97,13 +104,16 @@ func (a *Account) Limit() int64 {
 	if smallest == 0 {
 		return NoLimit
 	}
+	if a.kind == Metadata {
+		return MetadataLimit(smallest)
+	}
 	limit := float64(smallest / mostDivisor)
 	if heap := a.ledger.Heap(); heap > 0 {
 		_, reserved := a.ledger.totals()
 		left := heap/allDivisor - (reserved - a.reserved())
 		limit = float64(min(max(left, heap/leastDivisor), heap/mostDivisor)) * (float64(smallest) / float64(heap))
 	}
-	return int64(limit * math.Float64frombits(a.part.Load()))
+	return max(int64(limit*math.Float64frombits(a.part.Load())), a.kind.least())
 }
 
 // Ceiling returns how many bytes of the kind the node can hold for other nodes, or NoLimit. It is at least the Limit
@@ -150,7 +160,7 @@ func (a *Account) Excess() int64 {
 	used, _ := a.ledger.totals()
 	aboveOwn := a.Used() - (limit - limit/8)
 	// Idle state lowers no other kind's limit, so it has to go when all kinds together are above theirs.
-	aboveAll := min(used-a.ledger.Heap()/allDivisor, a.Used()-a.ledger.Heap()/leastDivisor)
+	aboveAll := min(used-a.ledger.Heap()/allDivisor, a.Used()-max(a.ledger.Heap()/leastDivisor, a.kind.least()))
 	if a.ledger.Heap() == 0 { // the limit is that of a replica
 		aboveAll = 0
 	}
@@ -173,11 +183,23 @@ func (a *Account) Admit(bytes int64, by Creator) error {
 		return nil
 	}
 	a.creators.note(by, bytes)
-	if limit := a.Limit(); bytes > limit-a.Used() {
-		return fmt.Errorf("%w: %s have reached their limit of %s (gregor_state_limit_bytes, kind %s); delete some, or raise the broker's memory limit",
-			ErrFull, a.kind, human.Bytes(limit), a.kind.Label())
+	if bytes > a.Limit()-a.Used() {
+		return a.Full()
 	}
 	return nil
+}
+
+// Full returns the error of Admit, for an owner that decides by itself. a must not be nil.
+func (a *Account) Full() error {
+	return fmt.Errorf("%w: %s have reached their limit of %s (gregor_state_limit_bytes, kind %s); delete some, or raise the broker's memory limit",
+		ErrFull, a.kind, human.Bytes(a.Limit()), a.kind.Label())
+}
+
+// Note records who asks for new state, for an owner that does not call Admit.
+func (a *Account) Note(bytes int64, by Creator) {
+	if a != nil {
+		a.creators.note(by, bytes)
+	}
 }
 
 // MainCreator returns who has recently asked for the most new state, and its share between 0 and 1. The share is 0 if

@@ -48,6 +48,18 @@ const (
 	headroomDivisor = 16 // see Account.Headroom
 )
 
+// least returns the bytes that a kind may use with any heap limit. Without connections, no client could delete other state.
+func (k Kind) least() int64 {
+	if k == Connections {
+		return 6 << 20
+	}
+	return 0
+}
+
+// MetadataLimit returns the limit of the kind Metadata. It depends on no other kind, because the controller applies it for
+// other nodes. It is lower than theirs, because a node holds the metadata twice while it loads a snapshot.
+func MetadataLimit(heap int64) int64 { return heap / 6 }
+
 // NoLimit is the limit of an account if the node has no heap limit.
 const NoLimit = math.MaxInt64
 
