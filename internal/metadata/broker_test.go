@@ -70,7 +70,7 @@ func TestImageOnline(t *testing.T) {
 func TestBrokerRegistrationChange(t *testing.T) {
 	f := func(name string, before Broker, r BrokerRegistrationChangeRecord, want Broker) {
 		t.Helper()
-		img, _ := mustApply(t, NewImage(""), before.record())
+		img, _ := mustApply(t, NewImage(""), before.Record())
 		img, _ = mustApply(t, img, &r)
 		if diff := cmp.Diff(&want, img.Broker(0), cmp.AllowUnexported(Broker{})); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
