@@ -58,6 +58,7 @@ var drawsFromProcess = map[string]string{
 	"internal/storage/diskqueue.New":                           hashSeed,
 	"internal/api.duplicateSeed":                               hashSeed,
 	"internal/metadata.cowEdit.shard":                          hashSeed,
+	"internal/security/acl.sharded.rebuild":                    hashSeed,
 	"internal/replica.topics.init":                             hashSeed,
 	"conformance/differential.newTarget":                       "a unique topic name in a test client",
 	"internal/security/certs.create":                           "private keys must not be derivable from a seed",
