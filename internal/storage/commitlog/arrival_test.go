@@ -102,6 +102,20 @@ func TestSteadyProducerOfOldTimestampsDoesNotStopRetention(t *testing.T) {
 	})
 }
 
+func TestDeletedRecordsDoNotStayForTheirArrival(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		l := openLog(t, runningOptions(vfs.NewMem()))
+		for range 2 {
+			time.Sleep(13 * time.Hour)
+			mustAppend(t, l, spec{timestamp: time.Now().Unix()}.build(t))
+		}
+		must(t, l.IncrementLogStart(2))
+		if n, err := l.DeleteOldSegments(hold.Unchecked(), time.Now()); n != 1 || err != nil {
+			t.Errorf("deleted %d segments: %v", n, err)
+		}
+	})
+}
+
 func TestLateSegmentIsNotable(t *testing.T) {
 	now := testTime
 	f := func(name string, retention, delay, stayed time.Duration, produced, want bool) {

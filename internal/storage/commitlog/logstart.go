@@ -160,6 +160,12 @@ func (l *Log) DeleteOldSegments(permit hold.Permit, now time.Time) (int, error) 
 			return 0, err
 		}
 	}
+	if roll && !c.Tiered && count == len(infos)-1 { // the log start offset may have passed the segment that was active
+		rolled := l.offsets.Load()
+		if len(rolled.segments) > count+1 && rolled.segments[count+1].BaseOffset() <= rolled.LogStart {
+			o, count, reason = rolled, count+1, "log start offset"
+		}
+	}
 	if count == 0 {
 		return 0, nil
 	}
