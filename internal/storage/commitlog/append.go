@@ -116,12 +116,16 @@ func (l *Log) AppendAsLeader(set []byte, leaderEpoch int32, o AppendOptions) (Ap
 	if err != nil {
 		return AppendInfo{}, err
 	}
+	segments := l.NumSegments()
 	info, err := l.appendValid(&v, leaderEpoch, o, c)
 	if errors.Is(err, ErrNoProducerMemory) && l.makeRoom() {
 		info, err = l.appendValid(&v, leaderEpoch, o, c)
 	}
 	if err != nil {
 		return info, err
+	}
+	if l.NumSegments() > segments {
+		l.noteRoll(o.Creator, c)
 	}
 	if l.epochCanWait(o.Replicated && len(l.epochs.Entries()) > 1) {
 		return info, nil

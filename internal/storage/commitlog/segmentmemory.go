@@ -113,6 +113,14 @@ func (l *Log) warnOfPostponedRoll(q postponeInput, now time.Time) {
 		"segments", q.segments)
 }
 
+// noteRoll lets health name the client whose batch has rolled the log.
+func (l *Log) noteRoll(by statebudget.Creator, c *Config) {
+	l.disk.State.Account(statebudget.Segments).Note(sealedSegmentBytes, by)
+	if c.Tiered {
+		l.disk.State.Account(statebudget.RemoteSegments).Note(sealedSegmentBytes, by)
+	}
+}
+
 // countSegments counts sealed segments that the log has gained, or with a negative number has lost.
 func (l *Log) countSegments(count int) {
 	l.disk.State.Account(statebudget.Segments).Add(int64(count) * sealedSegmentBytes)

@@ -123,6 +123,19 @@ func TestFullCatalogPostponesRollsOfTieredLogs(t *testing.T) {
 	check(2)
 }
 
+func TestRollNamesItsClient(t *testing.T) {
+	o, account := limitedOptions(vfs.NewMem(), 1000)
+	l, client := openLog(t, o), statebudget.Creator{Principal: "User:a", ClientID: "backfill"}
+	for year := range 3 {
+		batch := spec{timestamp: testTime.AddDate(year-3, 0, 0).UnixMilli()}.build(t)
+		_, err := l.AppendAsLeader(batch, 0, AppendOptions{Creator: client})
+		must(t, err)
+	}
+	if by, share := account.MainCreator(); by != client || share != 1 {
+		t.Errorf("got %v with a share of %v", by, share)
+	}
+}
+
 func TestSegmentsAreCounted(t *testing.T) {
 	o, account := limitedOptions(vfs.NewMem(), 1000)
 	var deletions inBackground

@@ -182,7 +182,7 @@ func (a *Account) Admit(bytes int64, by Creator) error {
 	if a == nil {
 		return nil
 	}
-	a.creators.note(by, bytes)
+	a.Note(bytes, by)
 	if bytes > a.Limit()-a.Used() {
 		return a.Full()
 	}
