@@ -48,7 +48,7 @@ func TestAmbiguousRuleStopsAnEarlierCluster(t *testing.T) {
 			f.Stop(1)
 		}
 
-		b := f.start("SSL", "ssl.client.auth=required")
+		b := f.start("SSL", "ssl.client.auth=required", rewritten)
 		earlier := controller.Registration{ID: 2, IncarnationID: uuid.New(), Features: metadata.BrokerFeatures(), Endpoints: []metadata.BrokerEndpoint{b.listeners[0].Endpoint}, LogDirs: []uuid.UUID{uuid.New()}}
 		_, err := b.controller.RegisterBroker(f.Context(), earlier)
 		f.Must(err)
