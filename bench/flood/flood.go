@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -35,8 +36,8 @@ type flood struct {
 
 	mu       sync.Mutex
 	outcomes map[string]int64 // by error, or "accepted"
-	held     []func()         // close what the flood keeps open
-	warning  string           // the first one of health about memory
+	open     []net.Conn
+	warning  string // the first one of health about memory
 	took     time.Duration
 	cpu      [2]time.Duration // of the nodes for each item, in the first and the second half
 }
@@ -45,8 +46,8 @@ type flood struct {
 func (f *flood) run(ctx context.Context, limit time.Duration) error {
 	f.outcomes = map[string]int64{}
 	defer func() {
-		for _, release := range f.held {
-			release()
+		for _, c := range f.open {
+			c.Close()
 		}
 	}()
 	var all []*kgo.Client
@@ -55,7 +56,8 @@ func (f *flood) run(ctx context.Context, limit time.Duration) error {
 		if err != nil {
 			return err
 		}
-		all, f.held = append(all, client), append(f.held, client.Close)
+		defer client.Close()
+		all = append(all, client)
 	}
 	if err := f.createTopic(ctx, kadm.NewClient(all[0])); err != nil {
 		return err

@@ -180,6 +180,9 @@ func createACLs(ctx context.Context, f *flood, client *kgo.Client, first int64) 
 	return results
 }
 
+// openMax keeps connect within the usual limit of file descriptors. It is twice what killed a broker in 64 MiB.
+const openMax = 14_000
+
 // connect sends one request on a new connection, and leaves that open.
 func connect(ctx context.Context, f *flood, _ *kgo.Client, first int64) []error {
 	addresses := f.cluster.addresses()
@@ -202,6 +205,10 @@ func connect(ctx context.Context, f *flood, _ *kgo.Client, first int64) []error 
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.held = append(f.held, func() { c.Close() })
+	f.open = append(f.open, c)
+	if len(f.open) > openMax {
+		f.open[0].Close()
+		f.open = f.open[1:]
+	}
 	return []error{nil}
 }
