@@ -2,7 +2,6 @@ package problems
 
 import (
 	"fmt"
-	"math"
 
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -40,18 +39,21 @@ func State(ledger *statebudget.Ledger) (list []problem.Problem) {
 		if a.Kind() == statebudget.Partitions || !a.Short() { // Memory warns of partitions
 			continue
 		}
-		atLimit := "new ones are refused"
+		atLimit := "new ones are refused at the limit"
 		remedy := "make the application reuse them, delete those that are not needed, or raise the node's memory limit"
 		switch a.Kind() {
 		case statebudget.Segments, statebudget.RemoteSegments:
-			atLimit = "logs postpone the rolls of small segments"
+			atLimit = "logs postpone the rolls of small segments at the limit"
 			remedy = "raise segment.ms and segment.bytes of the topics with most segments, lower their retention, or raise the node's memory limit"
+		case statebudget.Connections:
+			atLimit = "new producers and consumers are refused shortly before the limit"
+			remedy = "make the application reuse or close its clients, or raise the node's memory limit"
 		case statebudget.TransactionalIDs:
 			remedy = "make the application reuse them, and lower transactional.id.expiration.ms or raise the node's memory limit"
 		}
-		cause := fmt.Sprintf("%s take %s of memory, and %s at %s", a.Kind(), human.Bytes(a.Used()), atLimit, human.Bytes(a.Limit()))
+		cause := fmt.Sprintf("%s take %s of their %s of memory, and %s", a.Kind(), human.Bytes(a.Used()), human.Bytes(a.Limit()), atLimit)
 		if by, share := a.MainCreator(); share >= mainShareMin {
-			cause += fmt.Sprintf("; at least %.0f%% of the new ones are from %s", math.Floor(100*share), by)
+			cause += fmt.Sprintf("; about %.0f%% of the new ones are from %s", 100*share, by)
 		}
 		list = append(list, problem.MemoryShort.New(cause, remedy))
 	}

@@ -243,8 +243,8 @@ func (c *Conn) handle(frame []byte) error {
 		c.client = string(clientID)
 	}
 	r.ClientID, r.Listener, r.Conn, r.Received = c.client, c.listener, c, metrics.StartStopwatch()
-	if isNode := c.server.cfg.IsNode; isNewClient && isNode != nil {
-		c.node.Store(isNode(r))
+	if isNewClient {
+		c.identify(r)
 	}
 	r.Spooled = c.in.spooled
 	if r.Spooled != nil {

@@ -15,12 +15,13 @@ import (
 //
 //	when                                              the server
 //	----                                              ----------
-//	the account has an excess                         closes idle connections, longest idle first
-//	producers and consumers have 7/8 of the limit     closes an idle connection for a new one of them, or rejects that
+//	the account has an excess                         closes idle connections of admin or unknown clients, longest idle first
+//	producers and consumers have 7/8 of the limit     rejects a new one of them
 //	all connections have the limit                    closes the least recently used one of an admin or unknown client
 //	the buffers exceed Memory.ConnectionBufferBytes   closes the connections that have held theirs the longest
 //
-// So other nodes and the administrator can always connect. The connections of other nodes are never closed for memory.
+// So other nodes and the administrator can always connect. The connections of other nodes are never closed for memory. Nor
+// are those of idle producers and consumers, which could not come back while others have taken their place.
 
 // The fixed cost of a connection. TestConnectionMemory in package broker compares them with the heap.
 const (
@@ -34,10 +35,8 @@ const (
 	// reserveDivisor is the part of the limit that producers and consumers cannot take.
 	reserveDivisor = 8
 
-	// After so many ticks without a request, a connection may give way. One tick can be less than a millisecond. Members of
-	// a group send heartbeats more often than applicationIdleTicks.
-	idleTicks            = 2
-	applicationIdleTicks = 10
+	// After so many ticks without a request, a connection may give way. One tick can be less than a millisecond.
+	idleTicks = 2
 
 	// bufferStep is the granularity in which buffers are counted, so that small requests change no shared counter.
 	bufferStep = 16 << 10
@@ -98,11 +97,20 @@ func (s *Server) giveWayLocked(among func(*Conn) bool) bool {
 // isLongIdle reports whether a connection may give way for memory. Its client reconnects when it needs to, as after
 // connections.max.idle.ms. The caller must hold Server.mu.
 func (c *Conn) isLongIdle() bool {
-	if c.displaced || c.node.Load() || c.busy.Load() || c.queued.Load() > 0 {
+	if c.displaced || c.node.Load() || c.application.Load() || c.busy.Load() || c.queued.Load() > 0 {
 		return false
 	}
-	idle := c.server.tick.Load() - c.lastTick.Load()
-	return idle >= applicationIdleTicks || idle >= idleTicks && !c.application.Load()
+	return c.server.tick.Load()-c.lastTick.Load() >= idleTicks
+}
+
+// identify records what a request with a new client ID shows of the connection's client.
+func (c *Conn) identify(r *Request) {
+	if isNode := c.server.cfg.IsNode; isNode != nil {
+		c.node.Store(isNode(r))
+	}
+	if !c.node.Load() {
+		c.server.cfg.State.Note(c.initialCost(), statebudget.Creator{Principal: r.Caller.Principal, ClientID: r.ClientID})
+	}
 }
 
 // admitApplication counts a connection as that of a producer or a consumer, or returns an error if they have their limit.
@@ -111,12 +119,9 @@ func (s *Server) admitApplication(c *Conn, by statebudget.Creator) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	limit := s.cfg.State.Limit()
-	isIdleApplication := func(other *Conn) bool { return other.application.Load() && other.isLongIdle() }
-	for !c.node.Load() && s.mu.cost.applications+c.cost+applicationBytes > limit-limit/reserveDivisor {
-		if !s.giveWayLocked(isIdleApplication) {
-			s.countLocked(c.listener).rejected++
-			return s.cfg.State.Full()
-		}
+	if !c.node.Load() && s.mu.cost.applications+c.cost+applicationBytes > limit-limit/reserveDivisor {
+		s.countLocked(c.listener).rejected++
+		return s.cfg.State.Full()
 	}
 	cost := c.cost
 	s.chargeLocked(c, -cost)

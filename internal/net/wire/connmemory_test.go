@@ -64,22 +64,31 @@ func TestApplicationsLeaveRoomForNodesAndAdministrators(t *testing.T) {
 			t.Error("an administrator, a node or an existing application is not served")
 		}
 
-		// The first application stays active, and the others make room once they are idle.
-		for range applicationIdleTicks + 1 {
-			time.Sleep(time.Second)
-			isServed(applications[0], asApplication)
+		// Idle applications keep their places, and only one that leaves makes room.
+		time.Sleep(time.Minute)
+		if isServed(s.dial(), asApplication) {
+			t.Error("a new application has replaced an idle one")
 		}
-		synctest.Wait()
-		if account.Short() {
-			t.Error("idle connections cause a warning")
-		}
-		for i := range len(applications) / 2 {
-			if !isServed(s.dial(), asApplication) {
-				t.Fatalf("application %d is rejected, although others are idle", i)
+		for i, c := range applications {
+			if !isServed(c, asApplication) {
+				t.Fatalf("application %d has lost its connection", i)
 			}
 		}
-		if !isServed(applications[0], asApplication) || !isServed(node, asNode) || account.Used() > account.Limit() {
-			t.Errorf("the active application or the idle node is not served, or %d bytes are too many", account.Used())
+		for _, c := range applications[:10] {
+			c.Close()
+		}
+		synctest.Wait()
+		if !isServed(s.dial(), asApplication) || !isServed(node, asNode) || account.Used() > account.Limit() {
+			t.Errorf("a new application or the idle node is not served, or %d bytes are too many", account.Used())
+		}
+	})
+}
+
+func TestConnectionsOfAdminClientsHaveACreator(t *testing.T) {
+	withLimitedServer(t, Memory{}, func(t *testing.T, s *pipeServer, account *statebudget.Account) {
+		isServed(s.dial(), asAdmin)
+		if by, share := account.MainCreator(); share != 1 {
+			t.Errorf("got %v with a share of %v", by, share)
 		}
 	})
 }
