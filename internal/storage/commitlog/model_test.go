@@ -70,8 +70,11 @@ func (m *model) open(point int64, clean bool) {
 	}
 	o := testOptions(m.fs)
 	o.Config, o.RecoveryPoint, o.LogStartOffset, o.Clean = m.config, point, m.start, clean
+	// Only a compacted log has the gaps that replicate makes. In another one, recovery takes a gap for a flipped bit.
+	o.Config.Compact = true
 	l, err := Open(o)
 	m.must(err)
+	l.SetConfig(m.config)
 	m.must(l.ForgetGaps()) // only a truncation leaves one here, and only followers truncate
 	m.log = l
 	if end := l.Offsets().End; end != m.end {
