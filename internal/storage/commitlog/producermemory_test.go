@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/recovery"
@@ -155,6 +156,76 @@ func TestOnlyNewProducersAreRefused(t *testing.T) {
 		wantSent(t, l, batchNow(t, refused, 1), ErrNoProducerMemory) // it was in flight, and must not overtake
 		wantSent(t, l, batchNow(t, refused, 0), nil)
 		wantSent(t, l, batchNow(t, refused, 1), nil)
+	})
+}
+
+func TestAdmittedProducersMayGrow(t *testing.T) {
+	f := func(name string, batchOf func(t *testing.T, id int64, sequence int32) []byte) {
+		bubble.Test(t, func(t *testing.T) {
+			b, fs := newSmallBroker(t, 1000), vfs.NewMem()
+			leader := openLog(t, b.options(fs))
+			var admitted int64
+			for ; ; admitted++ {
+				if _, err := send(leader, batchOf(t, admitted, 0)); err != nil {
+					break
+				}
+			}
+			const batches = 5
+			for sequence := int32(1); sequence < batches; sequence++ {
+				time.Sleep(time.Second)
+				for id := range admitted {
+					wantSent(t, leader, batchOf(t, id, sequence), nil)
+				}
+			}
+			must(t, leader.Flush())
+			wantAllKnown := func(who string, b *smallBroker, l *Log) {
+				t.Helper()
+				if used := b.account.Used(); used > b.account.Limit()*8/5 || int64(l.NumProducers()) != admitted || admitted < 500 {
+					t.Fatalf("%s: %s has %d of %d producers in %d bytes", name, who, l.NumProducers(), admitted, used)
+				}
+				for id := int64(0); id < admitted; id += 37 {
+					for i := range int64(batches) {
+						sequence := (id + i) % batches
+						info := wantSent(t, l, batchOf(t, id, int32(sequence)), nil)
+						if !info.Duplicate || info.FirstOffset != sequence*admitted+id {
+							t.Fatalf("%s: %s: the retry of producer %d, sequence %d: got %+v", name, who, id, sequence, info)
+						}
+					}
+					wantSent(t, l, batchOf(t, id/2, batches+1), producer.ErrOutOfOrderSequence)
+				}
+			}
+			wantAllKnown("the leader", b, leader)
+
+			other := newSmallBroker(t, 1000)
+			follower := other.open()
+			copyRest(t, leader, follower, 0, func() {})
+			wantAllKnown("a follower", other, follower)
+
+			restarted := newSmallBroker(t, 1000)
+			wantAllKnown("a recovered log", restarted, openLog(t, restarted.options(fs.CrashClone(rand.New(rand.NewPCG(1, 1))))))
+		})
+	}
+	f("idempotent", batchNow)
+	f("transactional", func(t *testing.T, id int64, sequence int32) []byte {
+		return spec{timestamp: agoMs(0), producer: &record.Producer{ID: id, BaseSequence: sequence}, txn: true}.build(t)
+	})
+}
+
+func TestRetryOfTrimmedBatchThatIsNotFound(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		l := newSmallBroker(t, 1000).open()
+		admitted := fillUp(t, l, 0)
+		must(t, l.Roll())
+		for id := range admitted {
+			wantSent(t, l, batchNow(t, id, 1), nil)
+		}
+		mustAppend(t, l, spec{timestamp: agoMs(0)}.build(t)) // it advances the high watermark
+		must(t, l.IncrementLogStart(admitted))
+		if n, err := l.DeleteOldSegments(hold.Unchecked(), time.Now()); n != 1 || err != nil {
+			t.Fatalf("deleted %d segments: %v", n, err)
+		}
+		wantSent(t, l, batchNow(t, 0, 0), ErrNoProducerMemory)
+		wantSent(t, l, batchNow(t, 0, 2), nil)
 	})
 }
 

@@ -42,7 +42,7 @@ func (b *Budget) End() {
 	b.counted = 0
 }
 
-// enforce is called before a producer is added to s.
+// enforce is called before a batch is applied to s.
 func (b *Budget) enforce(s *State) {
 	if b == nil {
 		return
@@ -58,8 +58,11 @@ func (b *Budget) enforce(s *State) {
 		b.count(s)
 		b.Pool.makeRoom(b.NowMs, building{b, s})
 	} else if limit := b.Pool.account.Ceiling(); s.Bytes() > limit {
-		found := surveyOf([]Holder{building{b, s}}, b.NowMs)
-		found.evict(s.Bytes()-(limit-limit/stepDivisor), 0)
+		own, target := []Holder{building{b, s}}, limit-limit/stepDivisor
+		surveyOf(own, b.NowMs).trim(s.Bytes() - target)
+		if s.Bytes() > limit {
+			surveyOf(own, b.NowMs).evict(s.Bytes()-target, 0)
+		}
 	}
 	b.checkedAtBytes = s.entryBytes
 }

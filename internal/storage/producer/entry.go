@@ -52,6 +52,9 @@ const (
 
 	// copied means that arrivedSec is the time of a copy, which rankCopies has not examined yet.
 	copied
+
+	// trimmed means that batches of this epoch were dropped to free memory, and must be looked up in the log.
+	trimmed
 )
 
 // An extension is the rest of a producer that has written several batches, a transaction or a marker.
@@ -189,7 +192,7 @@ func (p *entry) setEpoch(epoch int16) {
 		return
 	}
 	p.epoch, p.count = epoch, 0
-	p.flags |= newEpoch
+	p.flags = p.flags&^trimmed | newEpoch
 	if p.more != nil {
 		p.more.older = p.more.older[:0]
 	}

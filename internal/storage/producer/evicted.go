@@ -35,6 +35,9 @@ func (e *evictedSet) add(p *entry, untilMs int64) *evictedSet {
 	for age := range p.count {
 		e.timestamp = max(e.timestamp, p.batch(age).Timestamp)
 	}
+	if p.has(trimmed) { // the timestamps of the dropped batches are unknown, so the last arrival stands in for them
+		e.timestamp = max(e.timestamp, untilMs-idleMs)
+	}
 	e.untilMs = max(e.untilMs, untilMs)
 	return e
 }

@@ -56,7 +56,8 @@ type survey struct {
 	nowMs   int64
 	holders []Holder // those that were not busy
 	bytes   [ageClasses]int64
-	total   int64 // of the holders, with what they cannot give up
+	spare   [ageClasses]int64 // what trim can free
+	total   int64             // of the holders, with what they cannot give up
 }
 
 // lockAttempts is how often a busy log is tried. An append ends soon, but a hanging disk must not stop the other logs.
@@ -86,6 +87,11 @@ func surveyOf(holders []Holder, nowMs int64) *survey {
 		}
 		class := s.classifier(nowMs)
 		s.eachDroppable(func(p *entry) { v.bytes[class(p)] += p.bytes() })
+		for _, p := range s.producers {
+			if spare := p.spareBytes(); spare > 0 {
+				v.spare[class(p)] += spare
+			}
+		}
 		for _, guards := range s.guards {
 			for _, g := range guards {
 				if c := classOf(g.sinceMs, nowMs); c >= firstIdleClass { // a recent guard may belong to a running request

@@ -42,7 +42,8 @@ type Holder interface {
 //	7/8                                     idle producers are evicted, oldest first
 //	1                                       a leader refuses producers that are new to a partition
 //	5/4                                     it also refuses those that are active in other partitions
-//	3/2 or more: the account's ceiling      producers are evicted although they are not idle; see evictedSet
+//	3/2 or more: the account's ceiling      producers are trimmed to their newest batch, longest idle first
+//	the same, after trimming                producers are evicted although they are not idle; see evictedSet
 //
 // It is safe for concurrent use. A nil *Pool counts and limits nothing.
 type Pool struct {
@@ -169,13 +170,17 @@ func (p *Pool) surveyLocked(nowMs int64, own Holder) (freed bool) {
 	if excess := p.account.Excess(); excess > 0 {
 		v.evict(excess+p.account.Limit()/stepDivisor, firstIdleClass)
 	}
-	if used, ceiling := p.account.Used(), p.account.Ceiling(); used > ceiling {
+	ceiling := p.account.Ceiling()
+	target := ceiling - ceiling/stepDivisor
+	if used := p.account.Used(); used > ceiling && v.trim(used-target) {
+		v = surveyOf(holders, nowMs)
+	}
+	if used := p.account.Used(); v.leastAfterTrim(used) > ceiling {
 		// The logs that were surveyed give up only their share, because a busy one may have older producers.
 		share := min(float64(v.total)/float64(used), 1)
-		target := ceiling - ceiling/stepDivisor
 		if v.evict(int64(share*float64(used-target)), 0) > 0 && p.mayWarn(nowMs) {
 			p.logger.Warn("evicting producer IDs that are not idle; as the leader, this broker will reject their retries; "+
-				"raise its memory limit to that of the other brokers", "limit", human.Bytes(ceiling))
+				"raise its memory limit, in a cluster to that of the other brokers", "limit", human.Bytes(ceiling))
 		}
 	}
 	p.account.SetIdle(v.idleBytes())

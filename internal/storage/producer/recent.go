@@ -14,30 +14,46 @@ const recentBytes = 16 << 20
 // FindRetried is like Duplicate, but also looks in the log if b would otherwise be rejected for its sequence.
 func (s *State) FindRetried(b record.Batch, segments []*segment.Segment) (first BatchInfo, found bool, err error) {
 	first, found = s.Duplicate(b)
-	if found || s.snapshotEnd == 0 {
+	if found || s.snapshotEnd == 0 && !s.hasTrimmed {
 		return first, found, nil
 	}
-	if p := s.producers[b.ProducerID()]; p != nil && p.count < batchesKept && p.epoch == b.ProducerEpoch() && p.checkSequence(b) != nil {
+	p := s.producers[b.ProducerID()]
+	mayBeRetry := p != nil && p.count < batchesKept && p.epoch == b.ProducerEpoch() && p.checkSequence(b) != nil
+	switch {
+	case !mayBeRetry:
+		return first, false, nil
+	case p.mayHaveTrimmed(b):
+		err = s.loadTrimmed(p, b, segments)
+	case s.snapshotEnd > 0:
 		err = s.loadRecent(segments)
-		first, found = s.Duplicate(b)
 	}
+	first, found = s.Duplicate(b)
 	return first, found, err
 }
 
 // loadRecent adds the batches that the state's snapshot has left out. A snapshot has only the last batch of each producer,
 // but the producer can also retry the four before it.
 func (s *State) loadRecent(segments []*segment.Segment) error {
-	from, err := offsetBefore(segments, s.snapshotEnd, recentBytes)
-	if err != nil {
+	err := s.loadOlder(segments, s.snapshotEnd, recentBytes, func(id int64) bool { return s.producers[id] != nil })
+	if err == nil {
+		s.snapshotEnd = 0
+	}
+	return err
+}
+
+// loadOlder reads size bytes of the log before the offset end, and adds the batches that the needed producers lack.
+func (s *State) loadOlder(segments []*segment.Segment, end, size int64, needs func(id int64) bool) error {
+	from, err := offsetBefore(segments, end, size)
+	if err != nil || from >= end {
 		return err
 	}
 	recent := NewState(from)
-	recent.budget = &Budget{needs: func(id int64) bool { return s.producers[id] != nil }}
-	if err := recent.ReplayTo(segments, nil, s.snapshotEnd); err != nil {
+	recent.budget = &Budget{needs: needs}
+	if err := recent.ReplayTo(segments, nil, end); err != nil {
 		return err
 	}
 	for id, r := range recent.producers {
-		if p := s.producers[id]; p != nil && p.epoch == r.epoch {
+		if p := s.producers[id]; p != nil && p.epoch == r.epoch && needs(id) {
 			before := p.bytes()
 			for age := range r.count {
 				p.addOldest(r.batch(age))
@@ -45,7 +61,6 @@ func (s *State) loadRecent(segments []*segment.Segment) error {
 			s.entryBytes += p.bytes() - before
 		}
 	}
-	s.snapshotEnd = 0
 	return nil
 }
 

@@ -22,6 +22,7 @@ type State struct {
 	counted        int64   // the bytes that the Pool knows of
 	expiredAtBytes int64   // entryBytes after the last expiry
 	hasCopies      bool    // rankCopies is due
+	hasTrimmed     bool    // an entry may have the flag trimmed
 	budget         *Budget // nil unless the state is being built
 	evicted        *evictedSet
 	number         uint64 // see Pool.identity
@@ -119,6 +120,10 @@ func (s *State) Check(b record.Batch, origin record.Origin, transactionVersion i
 		return fmt.Errorf("%w: producer %d has epoch %d, last seen %d", ErrInvalidProducerEpoch, p.id, b.ProducerEpoch(), p.epoch)
 	}
 	if origin == record.Client {
+		if p.mayHaveTrimmed(b) { // after ErrOutOfOrderSequence, a client would send the records again in a new epoch
+			return fmt.Errorf("%w: the batch of producer %d with sequence %d may be a duplicate, but its first copy was not found; "+
+				"raise the broker's memory limit", ErrNoMemory, p.id, b.BaseSequence())
+		}
 		if err := p.checkSequence(b); err != nil {
 			return err
 		}
@@ -171,9 +176,9 @@ func (s *State) Apply(b record.Batch, at segment.Place) (CompletedTxn, bool) {
 	if b.IsControl() && !m.Valid {
 		return CompletedTxn{}, false // emptied by compaction, or another kind of control batch
 	}
+	s.budget.enforce(s)
 	p := s.producers[b.ProducerID()]
 	if p == nil {
-		s.budget.enforce(s)
 		p = &entry{id: b.ProducerID(), epoch: b.ProducerEpoch()}
 		s.put(p)
 	}
@@ -310,7 +315,7 @@ func (s *State) IsOpen(producerID, first int64) bool {
 
 // Clone returns a copy without file positions, for another copy of the log.
 func (s *State) Clone() *State {
-	c := &State{End: s.End, snapshotEnd: s.snapshotEnd, hasCopies: s.hasCopies}
+	c := &State{End: s.End, snapshotEnd: s.snapshotEnd, hasCopies: s.hasCopies, hasTrimmed: s.hasTrimmed}
 	c.evicted = c.evicted.merge(s.evicted)
 	for _, p := range s.producers {
 		other := *p
