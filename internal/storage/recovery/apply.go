@@ -276,7 +276,11 @@ func (a *applier) commit(s *segmentInfo) error {
 	if err := v.pending.Commit(); err != nil {
 		return fmt.Errorf("%v: recover: %w", a.Partition, err)
 	}
-	if err := txnindex.Reconcile(a.r.Segments, s.Segment, v.aborts); err != nil {
+	aborts, merged, err := v.pending.Unmerged()
+	if err == nil && merged {
+		err = txnindex.Reconcile(a.r.Segments, s.Segment, aborts)
+	}
+	if err != nil {
 		return err
 	}
 	// The markers of these aborts are lost, so the replay has not found them. Without the old entries, read_committed

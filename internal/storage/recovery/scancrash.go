@@ -14,9 +14,7 @@ type verifiedSegment struct {
 	pending  *segment.Recovery    // the rebuilt indexes, not yet written
 	end      int64                // the offset after its batches and quarantined ranges
 	tornTail int64                // bytes to truncate
-	aborts   []segment.AbortedTxn // derived from the markers
-	stored   []segment.AbortedTxn // from the old .txnindex file
-	lostEnd  []segment.AbortedTxn // those of stored whose markers were in batches that are missing at the end
+	lostEnd  []segment.AbortedTxn // old index entries whose markers were in batches that are missing at the end
 	open     []segment.OpenTxn    // at the end of the segment
 	closed   []segment.OpenTxn    // those that start before the segment and have their marker in it
 
@@ -175,7 +173,7 @@ func (c *crashScan) readGap(previous *segmentInfo, base int64) error {
 	}
 	if c.gaps.overlap(c.found, base) {
 		// A gap is not quarantined, so nothing else would notice that it held the marker of an open transaction.
-		c.findHiddenAborts(c.found, base)
+		err = errors.Join(err, c.findHiddenAborts(c.found, base))
 	}
 	if err == nil && lost && d.End > c.producers.End {
 		// The lost batches may include markers, and the producer state has not passed them yet.
@@ -192,10 +190,9 @@ func (c *crashScan) readGap(previous *segmentInfo, base int64) error {
 // read, only the transaction index counts here, because readSegment has checked the other two.
 func (c *crashScan) lostEnd(s *segmentInfo, base int64) (d segment.Damage, lost bool, err error) {
 	if v := s.verified; v != nil {
-		outsideGap := func(a segment.AbortedTxn) bool { return a.LastOffset < c.found || a.LastOffset >= base }
-		v.lostEnd = slices.DeleteFunc(slices.Clone(v.stored), outsideGap)
+		v.lostEnd, err = s.StoredAbortedIn(c.found, base)
 		d = segment.Damage{Position: s.Size(), First: c.found, End: base, Err: segment.ErrEndLost}
-		return d, len(v.lostEnd) > 0, nil
+		return d, len(v.lostEnd) > 0, err
 	}
 	d, lost, err = s.LostEnd()
 	// LostEnd does not return a range that is already quarantined.
@@ -212,7 +209,11 @@ func (c *crashScan) applyCorruptRange(s *segmentInfo, d segment.Damage) error {
 	}
 	var stored []segment.AbortedTxn
 	if s.verified != nil {
-		stored = s.verified.stored // the old transaction index knows the ABORT markers that the range has held
+		// The old transaction index may be the only record of the ABORT markers that the range has held.
+		var err error
+		if stored, err = s.StoredAbortedIn(d.First, d.End); err != nil {
+			return err
+		}
 	}
 	t, ended, err := c.producers.ApplyCorruptRange(s.Segment, d, stored)
 	if ended {

@@ -32,10 +32,6 @@ func (c *crashScan) readSegment(i int) (err error) {
 	if err := c.snapshotAt(seg.base); err != nil {
 		return err
 	}
-	// The old transaction index may be the only record of ABORT markers that are corrupt or lost.
-	if v.stored, _, err = seg.StoredAborted(); err != nil {
-		return err
-	}
 	nextBase := int64(math.MaxInt64)
 	if !s.isLast {
 		nextBase = c.segments[i+1].base
@@ -132,9 +128,7 @@ func (s *segmentScan) applyBatch(at segment.Located) (err error) {
 		return nil
 	}
 	if t.Aborted {
-		a := s.producers.IndexEntry(t)
-		s.seg.verified.aborts = append(s.seg.verified.aborts, a)
-		err = s.seg.AppendAborted(a)
+		err = s.seg.AppendAborted(s.producers.IndexEntry(t))
 	}
 	if t.FirstOffset < s.seg.base {
 		closed := segment.OpenTxn{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset}

@@ -67,15 +67,22 @@ func (s *segmentScan) findUnwritten(d segment.Damage) error {
 // findHiddenAborts finds the open transactions whose ABORT marker a transaction index has in the gap [first, end).
 // Their outcome must be recorded, or the producer's next marker could commit them. A leader syncs the ABORT markers of
 // transaction version 1, but followers and earlier releases do not.
-func (c *crashScan) findHiddenAborts(first, end int64) {
+func (c *crashScan) findHiddenAborts(first, end int64) error {
+	hasAborted := map[int64]bool{} // by producer ID
+	for _, s := range c.segments {
+		if s.verified == nil {
+			continue
+		}
+		inGap, err := s.StoredAbortedIn(first, end)
+		if err != nil {
+			return err
+		}
+		for _, a := range inGap {
+			hasAborted[a.ProducerID] = true
+		}
+	}
 	for _, t := range c.producers.OpenTxns() {
-		aborted := func(a segment.AbortedTxn) bool {
-			return a.ProducerID == t.ProducerID && first <= a.LastOffset && a.LastOffset < end
-		}
-		indexesAbort := func(s *segmentInfo) bool {
-			return s.verified != nil && slices.ContainsFunc(s.verified.stored, aborted)
-		}
-		if !slices.ContainsFunc(c.segments, indexesAbort) {
+		if !hasAborted[t.ProducerID] {
 			continue
 		}
 		txn := txnindex.Undecided{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset, EndOffset: end}
@@ -84,6 +91,7 @@ func (c *crashScan) findHiddenAborts(first, end int64) {
 		// Only a new entry asks for another scan, because that scan finds the same abort again.
 		c.hiddenAborts = c.hiddenAborts || added
 	}
+	return nil
 }
 
 // excludeUnwritten takes the segments from position n on out of the log. They have no batch. Those that a roll has

@@ -35,7 +35,9 @@ type Recovery struct {
 
 	s      *Segment
 	ranges corruptRanges
-	aborts map[int64]int64 // producer IDs of the ABORT markers, by offset
+	aborts map[int64]int64 // producer IDs of the ABORT markers that visit has not indexed, by offset
+
+	unmerged *txnList // the entries that visit has appended, if Commit has kept stored ones too
 }
 
 // BeginRecovery is the first half of Recover, and changes no file. Afterwards the segment can be read as if it had been
@@ -87,14 +89,28 @@ func (r *Recovery) Commit() error {
 			return err
 		}
 	}
-	if err := s.keepTxns(r.ranges, r.aborts); err != nil {
+	var err error
+	if r.unmerged, err = s.keepTxns(r.ranges, r.aborts); err != nil {
 		return err
 	}
-	err := s.finishIndexes()
+	err = s.finishIndexes()
 	if vfs.FaultOf(err) == vfs.SpaceFault {
 		return nil
 	}
 	return err
+}
+
+// Unmerged returns the aborted transactions that visit has appended, if Commit has merged stored entries into them.
+// Otherwise the index has exactly the appended ones, and merged is false. Call it before the index changes again.
+func (r *Recovery) Unmerged() (list []AbortedTxn, merged bool, err error) {
+	if r.unmerged == nil {
+		return nil, false, nil
+	}
+	err = r.s.eachTxn(r.unmerged, func(a AbortedTxn) error {
+		list = append(list, a)
+		return nil
+	})
+	return list, true, err
 }
 
 // SealRecovered is Seal for startup, which a full disk must not prevent. If there is no space for the offset index and
@@ -141,7 +157,7 @@ func (s *Segment) endIndexing() {
 }
 
 // recoverBatches verifies and indexes all batches. It returns the new size of the file and the corrupt ranges within
-// it. It records the producer ID of each ABORT marker in aborts, keyed by offset.
+// it. It records the producer ID of each ABORT marker that visit does not index in aborts, keyed by offset.
 func (s *Segment) recoverBatches(f *openFile, visit func(Located) error, bound int64, tail func(int64) (int64, bool, error), torn func(Damage) (bool, error), aborts map[int64]int64) (end int64, list corruptRanges, err error) {
 	p := newVerifier(&s.files, f, s.size.Load(), bound)
 	defer p.release()
@@ -178,7 +194,7 @@ func (s *Segment) recoverBatches(f *openFile, visit func(Located) error, bound i
 		if err := visit(l); err != nil {
 			return 0, nil, err
 		}
-		if b := l.Batch; b.Magic() == 2 && b.IsControl() && isAbort(b) {
+		if b := l.Batch; b.Magic() == 2 && b.IsControl() && isAbort(b) && s.txns.Load().lastOffset() != b.LastOffset() {
 			aborts[b.LastOffset()] = b.ProducerID()
 		}
 		s.stamps.add(p.r.frame)

@@ -1,15 +1,19 @@
 package segment
 
 import (
+	"bufio"
 	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
+	"path/filepath"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/support/filemode"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -55,6 +59,9 @@ func (s *Segment) AppendAborted(a AbortedTxn) error {
 		return fmt.Errorf("aborted transaction ends at offset %d, which is not after the previous one at %d", a.LastOffset, txns.lastOffset())
 	}
 	s.txns.Store(txns.with(a))
+	if s.index.txnHeld {
+		s.pageOutHeldLocked()
+	}
 	if err := s.storeTxnsLocked(); err != nil && !vfs.IsFull(err) {
 		return err
 	}
@@ -187,7 +194,21 @@ func (s *Segment) StoredAborted() ([]AbortedTxn, TxnIndexState, error) {
 	return append(list[:t.paged()], t.tail...), state, nil
 }
 
-func (s *Segment) storedAborted() (list []AbortedTxn, state TxnIndexState, err error) {
+// StoredAbortedIn returns the valid entries of the .txnindex file whose markers are in the offsets [first, end). Unlike
+// StoredAborted, it needs no memory for the others, and ignores entries that are not in the file yet.
+func (s *Segment) StoredAbortedIn(first, end int64) ([]AbortedTxn, error) {
+	s.index.Lock()
+	defer s.index.Unlock()
+	list, _, err := s.storedAbortedIn(first, end-1)
+	return list, err
+}
+
+func (s *Segment) storedAborted() ([]AbortedTxn, TxnIndexState, error) {
+	return s.storedAbortedIn(math.MinInt64, math.MaxInt64)
+}
+
+// storedAbortedIn returns the entries with a marker in the offsets [first, last], and the state of the whole file.
+func (s *Segment) storedAbortedIn(first, last int64) (list []AbortedTxn, state TxnIndexState, err error) {
 	f, err := s.openTxnsLocked(os.O_RDONLY)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, TxnIndexMissing, nil
@@ -200,7 +221,21 @@ func (s *Segment) storedAborted() (list []AbortedTxn, state TxnIndexState, err e
 	if err != nil {
 		return nil, 0, err
 	}
-	list, bad, err := decodeTxns(f, size/txnEntrySize, s.base)
+	var bad error
+	next := s.base
+	for position := int64(0); position+txnEntrySize <= size && bad == nil; position += TxnPageEntries * txnEntrySize {
+		var page []AbortedTxn
+		page, bad, err = decodeTxns(io.NewSectionReader(f, position, size), min(TxnPageEntries, (size-position)/txnEntrySize), next)
+		if err != nil {
+			return nil, 0, err
+		}
+		for _, a := range page {
+			if first <= a.LastOffset && a.LastOffset <= last {
+				list = append(list, a)
+			}
+			next = a.LastOffset + 1
+		}
+	}
 	switch {
 	case bad != nil || size%txnEntrySize != 0:
 		state = TxnIndexCorrupt
@@ -316,6 +351,21 @@ func (s *Segment) holdTxnsLocked() {
 	s.txnsVerified.Store(true)
 }
 
+// pageOutHeldLocked drops a full page of rebuilt entries from memory if the file has the same page, as it does after most
+// crashes. From the first page that differs or cannot be read, the entries stay in memory for keepTxns.
+func (s *Segment) pageOutHeldLocked() {
+	txns := s.txns.Load()
+	if len(txns.tail) != TxnPageEntries {
+		return
+	}
+	r := txnPageReader{s: s}
+	defer r.close()
+	stored, err := r.decode(int64(txns.paged())*txnEntrySize, TxnPageEntries)
+	if err == nil && slices.Equal(stored, txns.tail) {
+		s.txns.Store(txns.pagedOut())
+	}
+}
+
 // keepTxns merges the stored transaction index into the one that was built since holdTxnsLocked, and writes the result.
 // It keeps the stored entries that the batches cannot refute:
 //
@@ -323,15 +373,18 @@ func (s *Segment) holdTxnsLocked() {
 //   - entries that give a transaction an earlier first offset
 //   - entries for an ABORT marker whose transaction recovery did not see open
 //
-// aborts maps the offset of each ABORT marker to its producer ID.
-func (s *Segment) keepTxns(ranges corruptRanges, aborts map[int64]int64) error {
+// aborts maps the offset of each ABORT marker without a built entry to its producer ID. If a stored entry is kept,
+// keepTxns returns the index as it was built.
+func (s *Segment) keepTxns(ranges corruptRanges, aborts map[int64]int64) (unmerged *txnList, err error) {
 	s.index.Lock()
 	defer s.index.Unlock()
-	stored, state, err := s.storedAborted()
+	held := s.txns.Load()
+	same := &txnList{pages: slices.Clip(held.pages)} // the file starts with these entries, so only the later ones are merged
+	stored, state, err := s.storedAbortedIn(same.lastOffset()+1, math.MaxInt64)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	built := s.txns.Load().tail
+	built := held.tail
 	list := slices.Clone(built)
 	verified := true
 	for _, a := range stored {
@@ -348,19 +401,57 @@ func (s *Segment) keepTxns(ranges corruptRanges, aborts map[int64]int64) error {
 		default:
 			continue
 		}
-		verified = false
+		verified, unmerged = false, held
 	}
 	sortTxns(list)
 	s.txnsVerified.Store(verified)
 	s.txnsComplete.Store(true)
 	s.index.txnHeld = false
-	s.txns.Store(&txnList{tail: list})
+	s.txns.Store(&txnList{pages: same.pages, tail: list})
 	if slices.Equal(list, stored) && state != TxnIndexCorrupt {
 		s.txnsStoredLocked()
 		s.index.txnUnsynced = state != TxnIndexMissing // an empty file may have been truncated without a sync
-		return nil
+		return unmerged, nil
 	}
-	return s.replaceTxnsLocked(list)
+	if len(same.pages) == 0 {
+		return unmerged, s.replaceTxnsLocked(list)
+	}
+	s.index.storedTxns = same.count()
+	switch err := s.rewriteTxnFile(s.txns.Load()); {
+	case err == nil:
+		s.txnsStoredLocked()
+	case !vfs.IsFull(err): // on a full disk, the write is deferred
+		return nil, err
+	}
+	return unmerged, nil
+}
+
+// rewriteTxnFile replaces the .txnindex file atomically with the entries of t, whose pages it copies from the old file.
+func (s *Segment) rewriteTxnFile(t *txnList) error {
+	path := s.Path(TxnIndexFile)
+	f, err := s.files.fs.OpenFile(path+".tmp", os.O_RDWR|os.O_CREATE|os.O_TRUNC, filemode.File)
+	if err != nil {
+		return err
+	}
+	w := bufio.NewWriterSize(io.NewOffsetWriter(f, 0), 64<<10)
+	err = s.eachTxn(t, func(a AbortedTxn) error {
+		_, err := w.Write(a.append(w.AvailableBuffer()))
+		return err
+	})
+	if err == nil {
+		err = w.Flush()
+	}
+	if err == nil {
+		err = f.Sync()
+	}
+	if err := errors.Join(err, f.Close()); err != nil {
+		_ = s.files.fs.Remove(path + ".tmp") // it may have filled the disk
+		return err
+	}
+	if err := s.files.fs.Rename(path+".tmp", path); err != nil {
+		return err
+	}
+	return s.files.fs.SyncDir(filepath.Dir(path))
 }
 
 func sortTxns(list []AbortedTxn) {
