@@ -1,7 +1,7 @@
 # The few commands of daily work. CI calls .ci/run, which calls the same things.
 STATICCHECK = go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
-.PHONY: build release test race lint bench generate conformance fuzz crash faults models sim planted memory registry-limits soak longrun
+.PHONY: build release test race lint bench generate conformance fuzz crash faults models sim planted memory flood registry-limits soak longrun
 
 build: ## one static binary
 	CGO_ENABLED=0 go build -trimpath -ldflags=-s -o gregor ./cmd/gregor
@@ -59,6 +59,9 @@ endif
 
 memory: build ## oversized requests of every API against a broker with 512 MiB, 15 minutes at most (COUNT=620 SEED=1)
 	go -C bench run ./memory -gregor ../gregor -bursts=$(or $(COUNT),620) -seed=$(or $(SEED),1)
+
+flood: build ## each kind of state against nodes with 64 MiB (FLOOD_FLAGS='-nodes 3 -limit 256 -time 1m')
+	go -C bench run ./flood -gregor ../gregor $(FLOOD_FLAGS)
 
 registry-limits: build ## each limit of the schema registry with 32 clients, in a control group of 256 MiB
 	go -C bench test -count=1 -v -timeout=20m -run=InContainer ./registry -gregor '$(CURDIR)/gregor'
