@@ -32,7 +32,7 @@ func (b *Broker) makeClientGate(_ context.Context, c *config.Broker) error {
 		Handler:            b.recovery.Handler(&b.gate),
 		Security:           b.channels.ListenerSecurity(b.listeners, &b.gate),
 		MaxRequestSize:     c.Int("socket.request.max.bytes"),
-		IsNode:             b.channels.IsNode,
+		IsNode:             b.channels.IsBroker,
 		Spool:              largeRequests.Read,
 		IdleTimeout:        c.Milliseconds("connections.max.idle.ms"),
 		SendBufferBytes:    socketBuffer(c, "socket.send.buffer.bytes"),
