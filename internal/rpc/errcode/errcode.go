@@ -149,6 +149,7 @@ var codes = []struct {
 	{commitlog.ErrInvalidProducerEpoch, kerr.InvalidProducerEpoch, nil},
 	{commitlog.ErrInvalidTxnState, kerr.InvalidTxnState, nil},
 	{commitlog.ErrStaleGuard, kerr.NotEnoughReplicas, kerr.CoordinatorNotAvailable}, // every producer retries after these codes
+	{commitlog.ErrUnknownRetry, kerr.NotEnoughReplicasAfterAppend, nil},             // clients retry, and know that the batch may be written
 	{commitlog.ErrNoProducerMemory, kerr.NotEnoughReplicas, kerr.CoordinatorNotAvailable},
 	{commitlog.ErrTransactionCoordinatorFenced, kerr.TransactionCoordinatorFenced, nil},
 	{commitlog.ErrStorage, kerr.KafkaStorageError, kerr.NotCoordinator},

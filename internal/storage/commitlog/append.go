@@ -217,7 +217,12 @@ func (l *Log) appendValidLocked(
 func (l *Log) admitLocked(batch record.Batch, o AppendOptions) (b producer.BatchInfo, duplicate bool, err error) {
 	producers := l.mu.producers
 	if o.Origin == record.Client { // a coordinator's batches have no sequence numbers by which to recognize a retry
-		b, duplicate, err = producers.FindRetried(batch, l.offsets.Load().segments)
+		b, duplicate, err = producers.FindRetried(batch, producer.Search{
+			Segments: l.offsets.Load().segments, Compacted: l.config.Load().Compact, StartedMs: l.disk.StartedMs, Now: l.now,
+		})
+		if errors.Is(err, ErrUnknownRetry) {
+			return b, false, err
+		}
 		if err != nil {
 			return b, false, &StepError{l.partition, "append", err}
 		}

@@ -24,6 +24,9 @@ type Disk struct {
 	// Producers limits the memory of the producer states of all logs of the broker. It may be nil.
 	Producers *producer.Pool
 
+	// StartedMs is when the broker started. A batch from before may be the retry of a producer that no snapshot has.
+	StartedMs int64
+
 	// Holds decides whether the logs may trust the clock.
 	Holds hold.Gate
 

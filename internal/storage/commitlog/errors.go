@@ -18,6 +18,7 @@ var (
 	ErrOutOfOrderSequence           = producer.ErrOutOfOrderSequence
 	ErrInvalidProducerEpoch         = producer.ErrInvalidProducerEpoch
 	ErrInvalidTxnState              = producer.ErrInvalidTxnState
+	ErrUnknownRetry                 = producer.ErrUnknownRetry
 	ErrNoProducerMemory             = producer.ErrNoMemory
 	ErrStaleGuard                   = producer.ErrStaleGuard
 	ErrTransactionCoordinatorFenced = producer.ErrTransactionCoordinatorFenced

@@ -38,7 +38,7 @@ func newSmallBroker(t *testing.T, producers int64) *smallBroker {
 func (b *smallBroker) options(fs vfs.FS) Options {
 	o := runningOptions(fs)
 	o.Config.SegmentBytes, o.Config.SegmentIndexBytes, o.Config.SegmentMs = 1<<30, 1<<20, 1<<40
-	o.Disk = &Disk{Producers: b.pool}
+	o.Disk = &Disk{Producers: b.pool, StartedMs: agoMs(0)}
 	return o
 }
 
@@ -211,6 +211,20 @@ func TestAdmittedProducersMayGrow(t *testing.T) {
 	})
 }
 
+func TestGrowthLeavesRoomForActiveProducers(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		b := newSmallBroker(t, 1000)
+		l, other := b.open(), b.open()
+		admitted := fillUp(t, l, 0)
+		for id := range admitted {
+			wantSent(t, l, batchNow(t, id, 1), nil)
+			if id%50 == 0 {
+				wantSent(t, other, batchNow(t, id, 0), nil)
+			}
+		}
+	})
+}
+
 func TestRetryOfTrimmedBatchThatIsNotFound(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		l := newSmallBroker(t, 1000).open()
@@ -224,7 +238,7 @@ func TestRetryOfTrimmedBatchThatIsNotFound(t *testing.T) {
 		if n, err := l.DeleteOldSegments(hold.Unchecked(), time.Now()); n != 1 || err != nil {
 			t.Fatalf("deleted %d segments: %v", n, err)
 		}
-		wantSent(t, l, batchNow(t, 0, 0), ErrNoProducerMemory)
+		wantSent(t, l, batchNow(t, 0, 0), ErrUnknownRetry)
 		wantSent(t, l, batchNow(t, 0, 2), nil)
 	})
 }
@@ -255,7 +269,7 @@ func TestFailoverAtTheLimitWritesNoDuplicate(t *testing.T) {
 				switch {
 				case info.Duplicate:
 					known++
-				case !errors.Is(err, ErrNoProducerMemory):
+				case !errors.Is(err, ErrUnknownRetry):
 					t.Fatalf("%s: the retry of producer %d: got %v, at offset %d", name, record.Batch(set).ProducerID(), err, info.FirstOffset)
 				}
 			}
@@ -362,7 +376,7 @@ func TestStartWithLessMemory(t *testing.T) {
 				t.Errorf("clean %t: one of the latest producers is forgotten", clean)
 			}
 			_, err := l.AppendAsLeader(batchNow(t, 5, 0), 0, AppendOptions{Origin: record.Client})
-			if !errors.Is(err, ErrNoProducerMemory) {
+			if !errors.Is(err, ErrUnknownRetry) {
 				t.Errorf("clean %t: the retry of an evicted producer: got %v", clean, err)
 			}
 		})

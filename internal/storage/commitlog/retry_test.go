@@ -75,18 +75,21 @@ func TestUnrelatedBatchesAreNotRetriesAfterRestart(t *testing.T) {
 	}
 }
 
+// All batches have the same timestamp, so the search by timestamp begins at the start of the log.
 func TestSearchForRetriesIsLimited(t *testing.T) {
 	for _, segmentBytes := range []int{5 << 20, 1 << 30} {
 		var batches [][]byte
-		for sequence, megabytes := range []int{2, 15, 0} {
-			batches = append(batches, sequenced(t, 7, 0, int32(sequence)))
+		for sequence, megabytes := range []int{17, 17, 15} {
 			for range 2 * megabytes {
 				batches = append(batches, spec{tag: strings.Repeat("x", 1<<19)}.build(t))
 			}
+			batches = append(batches, sequenced(t, 7, 0, int32(sequence)))
 		}
 		l := restartedWith(t, segmentBytes, batches...)
-		wantRetryOf(t, l, sequenced(t, 7, 0, 1), 5)
-		wantOutOfOrder(t, l, sequenced(t, 7, 0, 0))
+		wantRetryOf(t, l, sequenced(t, 7, 0, 1), 69)
+		if info, err := l.AppendAsLeader(sequenced(t, 7, 0, 0), 0, AppendOptions{}); !errors.Is(err, ErrUnknownRetry) {
+			t.Errorf("got %+v and %v, want %v", info, err, ErrUnknownRetry)
+		}
 	}
 }
 

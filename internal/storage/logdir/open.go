@@ -100,6 +100,7 @@ func (m *Manager) addDirs() error {
 		d.disk.Caches = m.cfg.Caches
 		d.disk.State = m.cfg.State
 		d.disk.Producers = m.cfg.Producers
+		d.disk.StartedMs = m.cfg.Now().UnixMilli()
 		d.disk.Holds = m.cfg.Holds
 		d.disk.FlushTimes = &m.flushTimes
 		d.disk.RollSeed = random.Uint64(m.cfg.Random)

@@ -15,8 +15,8 @@ import (
 // one while the marker of the previous one is on its way.
 const guardsPerProducer = 2
 
-// Admit returns an error that matches ErrNoMemory if a leader must not append the valid batch b, whose producer has sent
-// it to the log of s. A producer with known batches is always admitted. by is zero for the broker's own writes, which need
+// Admit returns an error that matches ErrNoMemory or ErrUnknownRetry if a leader must not append the valid batch b, whose
+// producer has sent it to the log of s. A producer with known batches is always admitted. by is zero for the broker's own writes, which need
 // no room. The caller must hold the lock of s.
 func (p *Pool) Admit(s *State, b record.Batch, by statebudget.Creator, now func() time.Time) error {
 	if p == nil {

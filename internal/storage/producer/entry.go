@@ -53,8 +53,11 @@ const (
 	// copied means that arrivedSec is the time of a copy, which rankCopies has not examined yet.
 	copied
 
-	// trimmed means that batches of this epoch were dropped to free memory, and must be looked up in the log.
-	trimmed
+	// incomplete means that the entry may lack earlier batches of this epoch, because it was trimmed or is from a snapshot.
+	incomplete
+
+	// searched means that a retry was not found in the log, and that the producer has not written since.
+	searched
 )
 
 // An extension is the rest of a producer that has written several batches, a transaction or a marker.
@@ -172,6 +175,7 @@ func (p *entry) add(b BatchInfo) {
 	} else {
 		p.count = 1
 	}
+	p.flags &^= searched
 	p.newestSequence, p.newestDelta, p.newestOffset = b.LastSequence, b.OffsetDelta, b.LastOffset
 	p.lastTimestamp = b.Timestamp
 	if p.more != nil {
@@ -192,7 +196,7 @@ func (p *entry) setEpoch(epoch int16) {
 		return
 	}
 	p.epoch, p.count = epoch, 0
-	p.flags = p.flags&^trimmed | newEpoch
+	p.flags = p.flags&^incomplete | newEpoch
 	if p.more != nil {
 		p.more.older = p.more.older[:0]
 	}

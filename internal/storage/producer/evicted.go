@@ -35,7 +35,7 @@ func (e *evictedSet) add(p *entry, untilMs int64) *evictedSet {
 	for age := range p.count {
 		e.timestamp = max(e.timestamp, p.batch(age).Timestamp)
 	}
-	if p.has(trimmed) { // the timestamps of the dropped batches are unknown, so the last arrival stands in for them
+	if p.has(incomplete) { // the timestamps of the earlier batches are unknown, so the last arrival stands in for them
 		e.timestamp = max(e.timestamp, untilMs-idleMs)
 	}
 	e.untilMs = max(e.untilMs, untilMs)
@@ -71,6 +71,5 @@ func (s *State) checkEvicted(b record.Batch, nowMs int64) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%w: the batch of producer %d may be a duplicate, because the broker had to forget recent producers; raise its memory limit",
-		ErrNoMemory, b.ProducerID())
+	return fmt.Errorf("%w: the broker had to forget recent producers such as %d; raise its memory limit", ErrUnknownRetry, b.ProducerID())
 }

@@ -41,9 +41,9 @@ type Holder interface {
 //	-------------------------------------   ------
 //	7/8                                     idle producers are evicted, oldest first
 //	1                                       a leader refuses producers that are new to a partition
-//	5/4                                     it also refuses those that are active in other partitions
-//	3/2 or more: the account's ceiling      producers are trimmed to their newest batch, longest idle first
-//	the same, after trimming                producers are evicted although they are not idle; see evictedSet
+//	9/8                                     producers are trimmed to their newest batch, longest idle first
+//	5/4                                     a leader also refuses those that are active in other partitions
+//	3/2 or more: the account's ceiling      producers are evicted although they are not idle; see evictedSet
 //
 // It is safe for concurrent use. A nil *Pool counts and limits nothing.
 type Pool struct {
@@ -170,11 +170,12 @@ func (p *Pool) surveyLocked(nowMs int64, own Holder) (freed bool) {
 	if excess := p.account.Excess(); excess > 0 {
 		v.evict(excess+p.account.Limit()/stepDivisor, firstIdleClass)
 	}
-	ceiling := p.account.Ceiling()
-	target := ceiling - ceiling/stepDivisor
-	if used := p.account.Used(); used > ceiling && v.trim(used-target) {
+	// Older batches must not take the room that active producers have for further partitions.
+	limit, ceiling := p.account.Limit(), p.account.Ceiling()
+	if above := p.account.Used() - limit; above > limit/8 && v.trim(above-limit/stepDivisor) {
 		v = surveyOf(holders, nowMs)
 	}
+	target := ceiling - ceiling/stepDivisor
 	if used := p.account.Used(); v.leastAfterTrim(used) > ceiling {
 		// The logs that were surveyed give up only their share, because a busy one may have older producers.
 		share := min(float64(v.total)/float64(used), 1)

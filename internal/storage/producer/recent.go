@@ -3,7 +3,6 @@ package producer
 import (
 	"math"
 
-	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
@@ -11,46 +10,27 @@ import (
 // at the end of the log, and clients limit a batch to about 1 MiB by default.
 const recentBytes = 16 << 20
 
-// FindRetried is like Duplicate, but also looks in the log if b would otherwise be rejected for its sequence.
-func (s *State) FindRetried(b record.Batch, segments []*segment.Segment) (first BatchInfo, found bool, err error) {
-	first, found = s.Duplicate(b)
-	if found || s.snapshotEnd == 0 && !s.hasTrimmed {
-		return first, found, nil
-	}
-	p := s.producers[b.ProducerID()]
-	mayBeRetry := p != nil && p.count < batchesKept && p.epoch == b.ProducerEpoch() && p.checkSequence(b) != nil
-	switch {
-	case !mayBeRetry:
-		return first, false, nil
-	case p.mayHaveTrimmed(b):
-		err = s.loadTrimmed(p, b, segments)
-	case s.snapshotEnd > 0:
-		err = s.loadRecent(segments)
-	}
-	first, found = s.Duplicate(b)
-	return first, found, err
-}
-
 // loadRecent adds the batches that the state's snapshot has left out. A snapshot has only the last batch of each producer,
 // but the producer can also retry the four before it.
 func (s *State) loadRecent(segments []*segment.Segment) error {
-	err := s.loadOlder(segments, s.snapshotEnd, recentBytes, func(id int64) bool { return s.producers[id] != nil })
+	_, _, err := s.loadOlder(segments, s.snapshotEnd, recentBytes, func(id int64) bool { return s.producers[id] != nil })
 	if err == nil {
 		s.snapshotEnd = 0
 	}
 	return err
 }
 
-// loadOlder reads size bytes of the log before the offset end, and adds the batches that the needed producers lack.
-func (s *State) loadOlder(segments []*segment.Segment, end, size int64, needs func(id int64) bool) error {
-	from, err := offsetBefore(segments, end, size)
+// loadOlder reads size bytes of the log before the offset end, and adds the batches that the needed producers lack. It
+// returns where it has begun, and what it has found.
+func (s *State) loadOlder(segments []*segment.Segment, end, size int64, needs func(id int64) bool) (from int64, recent *State, err error) {
+	from, err = offsetBefore(segments, end, size)
+	recent = NewState(from)
 	if err != nil || from >= end {
-		return err
+		return from, recent, err
 	}
-	recent := NewState(from)
 	recent.budget = &Budget{needs: needs}
 	if err := recent.ReplayTo(segments, nil, end); err != nil {
-		return err
+		return from, recent, err
 	}
 	for id, r := range recent.producers {
 		if p := s.producers[id]; p != nil && p.epoch == r.epoch && needs(id) {
@@ -61,7 +41,7 @@ func (s *State) loadOlder(segments []*segment.Segment, end, size int64, needs fu
 			s.entryBytes += p.bytes() - before
 		}
 	}
-	return nil
+	return from, recent, nil
 }
 
 // addOldest adds b if there is room, and if it directly precedes the known batches. After a gap, the producer may have

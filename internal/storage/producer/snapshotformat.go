@@ -120,6 +120,7 @@ func (s *State) load(p *entry) error {
 		return malformed("producer %d is listed twice", p.id)
 	}
 	s.budget.enforce(s)
+	p.flags |= incomplete
 	s.put(p)
 	if p.inTxn() {
 		s.insertOpen(p)

@@ -22,7 +22,6 @@ type State struct {
 	counted        int64   // the bytes that the Pool knows of
 	expiredAtBytes int64   // entryBytes after the last expiry
 	hasCopies      bool    // rankCopies is due
-	hasTrimmed     bool    // an entry may have the flag trimmed
 	budget         *Budget // nil unless the state is being built
 	evicted        *evictedSet
 	number         uint64 // see Pool.identity
@@ -95,9 +94,13 @@ func (s *State) Duplicate(b record.Batch) (BatchInfo, bool) {
 	return p.find(b.BaseSequence(), b.LastSequence())
 }
 
-// NewestBatch returns the last batch of b's producer, which must be known.
+// NewestBatch returns the last batch of b's producer, or one without offsets if the producer is unknown.
 func (s *State) NewestBatch(b record.Batch) BatchInfo {
-	return s.producers[b.ProducerID()].batch(0)
+	p := s.producers[b.ProducerID()]
+	if p == nil {
+		return BatchInfo{LastOffset: -1}
+	}
+	return p.batch(0)
 }
 
 // EndsWith reports whether the retry b can be appended again without changing the order: its first copy had is the
@@ -120,10 +123,6 @@ func (s *State) Check(b record.Batch, origin record.Origin, transactionVersion i
 		return fmt.Errorf("%w: producer %d has epoch %d, last seen %d", ErrInvalidProducerEpoch, p.id, b.ProducerEpoch(), p.epoch)
 	}
 	if origin == record.Client {
-		if p.mayHaveTrimmed(b) { // after ErrOutOfOrderSequence, a client would send the records again in a new epoch
-			return fmt.Errorf("%w: the batch of producer %d with sequence %d may be a duplicate, but its first copy was not found; "+
-				"raise the broker's memory limit", ErrNoMemory, p.id, b.BaseSequence())
-		}
 		if err := p.checkSequence(b); err != nil {
 			return err
 		}
@@ -315,7 +314,7 @@ func (s *State) IsOpen(producerID, first int64) bool {
 
 // Clone returns a copy without file positions, for another copy of the log.
 func (s *State) Clone() *State {
-	c := &State{End: s.End, snapshotEnd: s.snapshotEnd, hasCopies: s.hasCopies, hasTrimmed: s.hasTrimmed}
+	c := &State{End: s.End, snapshotEnd: s.snapshotEnd, hasCopies: s.hasCopies}
 	c.evicted = c.evicted.merge(s.evicted)
 	for _, p := range s.producers {
 		other := *p

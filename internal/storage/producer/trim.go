@@ -1,22 +1,10 @@
 package producer
 
-import (
-	"math"
-
-	"github.com/gregor-kafka/gregor/internal/storage/record"
-	"github.com/gregor-kafka/gregor/internal/storage/segment"
-)
-
 // A leader admits a producer by the size of its first batch, but the entry then grows. Trimming returns it to that size,
 // so that growth never evicts an admitted producer. The dropped batches are still in the log.
 
-const (
-	// growthFactor is the size of the largest entry, relative to that of the smallest.
-	growthFactor = (entryBytes + extensionBytes + (batchesKept-1)*batchBytes) / entryBytes
-
-	// nearBytes is how much of the log loadTrimmed reads first. Batches that were in flight together are usually close.
-	nearBytes = 256 << 10
-)
+// growthFactor is the size of the largest entry, relative to that of the smallest.
+const growthFactor = (entryBytes + extensionBytes + (batchesKept-1)*batchBytes) / entryBytes
 
 // needsExtension reports whether the extension of p has anything other than older batches.
 func (p *entry) needsExtension() bool {
@@ -38,34 +26,12 @@ func (p *entry) spareBytes() int64 {
 func (p *entry) trim() {
 	if p.count > 1 {
 		p.count = 1
-		p.flags |= trimmed
+		p.flags |= incomplete
 	}
 	p.more.older = nil
 	if !p.needsExtension() {
 		p.more = nil
 	}
-}
-
-// mayHaveTrimmed reports whether b may be a retry of a batch that trim has dropped.
-func (p *entry) mayHaveTrimmed(b record.Batch) bool {
-	if !p.has(trimmed) || p.count == 0 || p.count == batchesKept || p.epoch != b.ProducerEpoch() {
-		return false
-	}
-	distance := (p.batch(p.count-1).firstSequence() - b.BaseSequence()) & math.MaxInt32 // sequences wrap around
-	isEarlier := distance > 0 && distance < math.MaxInt32/2
-	return isEarlier && p.checkSequence(b) != nil
-}
-
-// loadTrimmed restores the batches of p from the log, if that is needed to recognize b.
-func (s *State) loadTrimmed(p *entry, b record.Batch, segments []*segment.Segment) error {
-	end := p.batch(p.count - 1).FirstOffset()
-	for _, size := range []int64{nearBytes, recentBytes} {
-		err := s.loadOlder(segments, end, size, func(id int64) bool { return id == p.id })
-		if err != nil || !p.mayHaveTrimmed(b) {
-			return err
-		}
-	}
-	return nil
 }
 
 // trim frees at least the given bytes if it can, by trimming whole classes from the oldest on. It reports whether there
@@ -87,7 +53,6 @@ func (v *survey) trim(bytes int64) bool {
 			if spare := p.spareBytes(); spare > 0 && class(p) >= last {
 				p.trim()
 				s.entryBytes -= spare
-				s.hasTrimmed = true
 			}
 		}
 		s.expiredAtBytes = min(s.expiredAtBytes, s.entryBytes)
