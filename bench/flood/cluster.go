@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/gregor-kafka/gregor/bench/internal/memgroup"
@@ -33,6 +34,7 @@ type node struct {
 	group        memgroup.Group
 	process      *os.Process
 	exited       chan struct{}
+	peakKiB      atomic.Int64
 }
 
 // newCluster prepares the nodes. In a setting, {dir} stands for a directory that they share.
@@ -106,6 +108,8 @@ func (n *node) start() error {
 	}
 	exited := make(chan struct{})
 	n.process, n.exited = cmd.Process, exited
+	n.peakKiB.Store(0)
+	go n.sample(cmd.Process.Pid, exited)
 	go func() {
 		_ = cmd.Wait() // a node only ever exits by a signal or a failure
 		close(exited)
@@ -130,16 +134,28 @@ func (c *cluster) checkAlive() error {
 	return nil
 }
 
-// peakMiB returns the highest resident memory of a running node, without the pages of the binary, which the nodes share.
-func (c *cluster) peakMiB() (peak int) {
-	for _, n := range c.nodes {
-		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.process.Pid)) // absent if the node has exited
-		kiB := func(field string) (value int) {
-			_, rest, _ := strings.Cut(string(status), field+":")
-			_, _ = fmt.Sscan(rest, &value)
-			return value
+// sample records the highest anonymous memory of a process until it exits. The kernel's own maximum includes the pages of
+// the binary, which it can reclaim.
+func (n *node) sample(pid int, exited <-chan struct{}) {
+	for {
+		select {
+		case <-exited:
+			return
+		case <-time.After(20 * time.Millisecond):
 		}
-		peak = max(peak, (kiB("VmHWM")-kiB("RssFile"))>>10)
+		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid)) // absent if the node has exited
+		_, rest, _ := strings.Cut(string(status), "RssAnon:")
+		var kiB int64
+		if _, err := fmt.Sscan(rest, &kiB); err == nil && kiB > n.peakKiB.Load() {
+			n.peakKiB.Store(kiB)
+		}
+	}
+}
+
+// peakMiB returns the highest anonymous memory of any node since its last startup.
+func (c *cluster) peakMiB() (peak int64) {
+	for _, n := range c.nodes {
+		peak = max(peak, n.peakKiB.Load()>>10)
 	}
 	return peak
 }
