@@ -39,6 +39,7 @@ func Prepare(images string) error {
 type Options struct {
 	Gregor string   // the binary
 	Java   []string // the command without a main class; if it is set, the nodes run Kafka
+	Env    []string // further variables of the nodes, as NAME=VALUE
 
 	Nodes      int
 	Settings   func(id int) []string
@@ -62,6 +63,7 @@ type Node struct {
 	Log     string
 
 	argv    []string
+	env     []string
 	process *exec.Cmd // nil while the node is down
 }
 
@@ -78,7 +80,7 @@ func New(o Options) (Cluster, error) {
 	var cluster Cluster
 	for i := range o.Nodes {
 		name := fmt.Sprint("node", i+1)
-		n := &Node{ID: int32(i + 1), Address: address(o.Nodes + i), Log: filepath.Join(o.Dir, name+".log")}
+		n := &Node{ID: int32(i + 1), Address: address(o.Nodes + i), Log: filepath.Join(o.Dir, name+".log"), env: o.Env}
 		cluster = append(cluster, n)
 		var logDirs []string
 		for number := range 1 + o.ExtraDisks {
@@ -123,6 +125,7 @@ func (n *Node) configure(o Options, path string, settings []string) error {
 // Start starts the process, and does not wait until it is ready.
 func (n *Node) Start() error {
 	cmd := exec.Command(n.argv[0], n.argv[1:]...)
+	cmd.Env = append(os.Environ(), n.env...)
 	if err := StartLogged(cmd, n.Log); err != nil {
 		return err
 	}

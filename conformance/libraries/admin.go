@@ -48,9 +48,16 @@ func (e event) replicas(kind string, partition int32) []int32 {
 	return all
 }
 
+func (e event) topicKinds() []string {
+	if e.fillsMemory {
+		return []string{plain, single, transactions, newTransactions}
+	}
+	return []string{plain, single, transactions}
+}
+
 func (r *run) createTopics() error {
 	request := kmsg.NewPtrCreateTopicsRequest()
-	for _, kind := range []string{plain, single, transactions} {
+	for _, kind := range r.event.topicKinds() {
 		for _, name := range topicsOf(kind) {
 			topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
 			for p := range int32(partitions) {
@@ -97,13 +104,16 @@ func (r *run) deleteTopics() error {
 // setSegmentMs makes the next write start a new segment if the active one is older than that.
 func (r *run) setSegmentMs(ms string) error {
 	return r.withClient(func(ctx context.Context, client *kgo.Client) error {
-		changes := []kadm.AlterConfig{{Name: "segment.ms", Value: &ms}}
-		responses, err := kadm.NewClient(client).AlterTopicConfigs(ctx, changes, allTopics...)
-		for _, response := range responses {
-			err = errors.Join(err, response.Err)
-		}
-		return err
+		return alterTopics(ctx, client, "segment.ms", ms, allTopics)
 	})
+}
+
+func alterTopics(ctx context.Context, client *kgo.Client, key, value string, topics []string) error {
+	responses, err := kadm.NewClient(client).AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: key, Value: &value}}, topics...)
+	for _, response := range responses {
+		err = errors.Join(err, response.Err)
+	}
+	return err
 }
 
 // awaitReplicas waits until each node sees three brokers, no reassignment, and every replica in sync.

@@ -32,6 +32,23 @@
 // gregor runs with no flush key, so a power loss may take no record that has acks=all. Only
 // unsynced-power-loss sets a key, so that the libraries meet a gap.
 //
+// # Full memory
+//
+// In three events (memory.go), the suite fills gregor's memory for one kind of state, starts new clients, and makes room
+// after 80 seconds. The clients that ran before must notice nothing. The new ones must work afterwards, and are compared
+// with new clients in an event that runs only on Kafka:
+//
+//	event              room is made by         Kafka's event      in which
+//	-----              ---------------         -------------      --------
+//	full-groups        deleting the groups     no-coordinator     __consumer_offsets has too few in-sync replicas
+//	full-producers     deleting their topic    few-replicas       the clients' topics have too few in-sync replicas
+//	full-connections   closing them            connection-limit   max.connections.per.ip is reached
+//
+// As on Kafka, a rejected group ends the consumers of sarama and kafka-go, and a transaction that times out while it is
+// rejected ends the producers of kafka-python and aiokafka. full-producers fails because that also ends librdkafka's:
+// gregor aborts a transaction on time, and Kafka up to ten seconds later, when librdkafka has usually aborted it itself.
+// kafka.txt lacks connection-limit, so full-connections must run together with it.
+//
 // # Results
 //
 // The table has the libraries that crashed, stalled, looped or got foreign records, on two cores. gregor ran once, and

@@ -25,6 +25,9 @@ type event struct {
 	toFollower   bool   // node 3 leads none of the libraries' partitions
 	losesNothing bool   // gregor must keep every record, although Kafka does not
 	withScram    bool   // the libraries authenticate
+	fillsMemory  bool   // the brokers have smallHeap, and only the clients that start during the event may notice it
+	withSpare    bool   // the cluster has a fourth broker, which is stopped
+	onlyKafka    bool   // a control for new clients, so none runs before it
 	onlyGregor   bool   // Kafka has no such event
 	control      string // the event of Kafka that this one is compared with, if it is another
 }
@@ -61,6 +64,13 @@ var events = []event{
 	// Kafka's groups skip records in these events, so it is no control.
 	{name: "added-partition", happen: (*run).addPartition, onlyGregor: true, control: undisturbed},
 	{name: "idle-group", happen: (*run).leaveGroupsIdle, onlyGregor: true, control: undisturbed, settings: []string{frequentExpiry}},
+
+	{name: "full-groups", happen: (*run).fillGroups, onlyGregor: true, control: "no-coordinator", fillsMemory: true},
+	{name: "full-producers", happen: (*run).fillProducers, onlyGregor: true, control: "few-replicas", fillsMemory: true},
+	{name: "full-connections", happen: (*run).fillConnections, onlyGregor: true, control: "connection-limit", fillsMemory: true},
+	{name: "no-coordinator", happen: lackReplicas("__consumer_offsets"), onlyKafka: true, withSpare: true},
+	{name: "few-replicas", happen: lackReplicas(allTopics...), onlyKafka: true, withSpare: true},
+	{name: "connection-limit", happen: (*run).fillConnections, onlyKafka: true, settings: []string{fewConnections}},
 }
 
 func (r *run) victim() *diskcluster.Node { return r.cluster[2] }
@@ -218,8 +228,8 @@ func (r *run) startNewClients() error {
 	if err := r.startPrograms(); err != nil {
 		return err
 	}
-	r.startClients(library.producers, "-new")
-	r.startClients(library.consumers, "-new")
+	r.startClients(library.producers, newSuffix)
+	r.startClients(library.consumers, newSuffix)
 	return nil
 }
 

@@ -21,13 +21,14 @@ const (
 	foreign   kind = "foreign"   // a consumer got a record that was aborted, or that no producer had sent
 	loop      kind = "loop"      // a consumer got a record more than deliveriesMax times
 	duplicate kind = "duplicate" // a record of an idempotent producer is in the log twice
+	reorder   kind = "reorder"   // a record is in the log after one that its producer sent later
 
 	failure kind = "error"  // the application got an error, and could continue
 	resent  kind = "resent" // a record of another producer is in the log twice
 	repeat  kind = "repeat" // a consumer got a record again
 )
 
-var kinds = []kind{crash, stall, lost, skip, foreign, loop, duplicate, failure, resent, repeat}
+var kinds = []kind{crash, stall, lost, skip, foreign, loop, duplicate, reorder, failure, resent, repeat}
 
 // dependsOnTiming reports whether the kind hits whichever client has a request in flight, or a commit due, at the moment of a failure.
 func (k kind) dependsOnTiming() bool { return k == failure || k == resent || k == repeat }
@@ -102,6 +103,7 @@ func (h *history) compare(final, earlier logs, f findings) {
 			h.compareDeliveries(r, final, earlier, f)
 		} else {
 			compareWrites(r, final, earlier, f)
+			compareOrder(r, final, f)
 		}
 	}
 }
@@ -140,6 +142,22 @@ func compareWrites(r *report, final, earlier logs, f findings) {
 	for _, value := range slices.Sorted(maps.Keys(total)) {
 		if strings.HasPrefix(value, r.name+":") && total[value] > stored[value] {
 			f.add(r.client, twice, value)
+		}
+	}
+}
+
+// compareOrder checks the first copy of each acknowledged record, because a producer sends the next one only after that.
+func compareOrder(r *report, final logs, f findings) {
+	for _, topic := range r.topics {
+		for _, records := range final[topic] {
+			newest, seen := -1, map[string]bool{}
+			for _, record := range records {
+				index := slices.Index(r.acked, record.value)
+				if index >= 0 && index < newest && !seen[record.value] {
+					f.add(r.client, reorder, record)
+				}
+				newest, seen[record.value] = max(newest, index), true
+			}
 		}
 	}
 }

@@ -45,6 +45,9 @@ func TestFindings(t *testing.T) {
 	f("produce", "p:1", strings.Repeat("read c 0 p:1; ", deliveriesMax+1), loop)
 	f("produce", "p:1 p:1", "acked p p:1", resent)
 	f("idempotent", "p:1 p:1", "acked p p:1", duplicate)
+	f("idempotent", "p:2 p:1", "acked p p:1; acked p p:2", reorder)
+	f("produce", "p:1 p:2 p:1", "acked p p:1; acked p p:2", resent)
+	f("produce", "p:2 p:1", "failed p timeout; acked p p:2", failure)
 	f("produce", "", "read c 0 marker", foreign)
 	f("transact", "", "read c 0 p:1", foreign)
 	f("produce", "", "crashed c fatal; failed p timeout", crash, failure)
@@ -72,6 +75,18 @@ func TestVerdict(t *testing.T) {
 	f("power-loss", "java", resent, true)
 	f("power-loss", "java", duplicate, false)
 	f("unsynced-power-loss", "java", lost, true)
+}
+
+func TestOnlyNewClientsMayNoticeFullMemory(t *testing.T) {
+	c := control{{"control", symptom{"sarama", crash}}: true}
+	for name, passes := range map[string]bool{"sarama.consumer-new": true, "sarama.consumer": false, "sarama.consumer-late": false} {
+		r := result{cell: cell{gregor, event{control: "control", fillsMemory: true}}, findings: findings{}}
+		r.findings.add(client{library: "sarama", name: "sarama.rack-new"}, crash, "description")
+		r.findings.add(client{library: "sarama", name: name}, crash, "description")
+		if got := c.violations(r); (len(got) == 0) != passes {
+			t.Errorf("%s: got the violations %q", name, got)
+		}
+	}
 }
 
 func TestRecordedControlNamesEventsAndLibraries(t *testing.T) {

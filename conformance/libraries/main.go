@@ -81,7 +81,7 @@ func chooseCells(brokers, names []string) ([]cell, error) {
 	for _, broker := range brokers {
 		for _, e := range events {
 			chosen := len(names) == 0 || slices.Contains(names, e.name)
-			if chosen && (broker == gregor || !e.onlyGregor) {
+			if chosen && (broker == gregor && !e.onlyKafka || broker == kafka && !e.onlyGregor) {
 				cells = append(cells, cell{broker, e})
 			}
 		}

@@ -8,7 +8,7 @@ import (
 	"log"
 	"os"
 	"path/filepath"
-	"slices"
+	"syscall"
 	"time"
 
 	"github.com/gregor-kafka/gregor/conformance/diskcluster"
@@ -47,7 +47,7 @@ func runCell(o options, c cell, port int) result {
 		dir:       filepath.Join(o.logs, c.String()),
 		port:      port,
 		scramPort: port + 15,
-		topics:    slices.Clone(allTopics),
+		topics:    topicsOf(c.event.topicKinds()...),
 		history:   newHistory(),
 		stalled:   map[string]bool{},
 	}
@@ -82,7 +82,7 @@ func (r *run) cleanUp() {
 // brokerSettings leaves all timers at their defaults, except for the delay of a group's first rebalance.
 func (r *run) brokerSettings(id int) []string {
 	settings := []string{
-		fmt.Sprint("broker.rack=rack", id),
+		fmt.Sprint("broker.rack=rack", min(id, 3)),
 		"replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector",
 		"min.insync.replicas=2",
 		"offsets.topic.replication.factor=3",
@@ -112,6 +112,12 @@ func (r *run) startCluster(name string) error {
 	if r.broker == kafka {
 		o.Java = r.java
 	}
+	if r.event.fillsMemory {
+		o.Env = []string{smallHeap}
+	}
+	if r.event.withSpare {
+		o.Nodes = spareID
+	}
 	if r.event.withScram {
 		o.ExtraListener = func(id int) string { return "SASL_PLAINTEXT://" + r.scramAddress(id) }
 	}
@@ -128,7 +134,14 @@ func (r *run) startCluster(name string) error {
 	if err := r.cluster.Each((*diskcluster.Node).Start); err != nil {
 		return err
 	}
-	return r.awaitReplicas()
+	if err := r.awaitReplicas(); err != nil {
+		return err
+	}
+	if r.event.withSpare {
+		r.cluster[spareID-1].Stop(syscall.SIGTERM)
+		r.cluster = r.cluster[:spareID-1]
+	}
+	return nil
 }
 
 func (r *run) startLoad() error {
@@ -142,6 +155,9 @@ func (r *run) startLoad() error {
 	}
 	if err := errors.Join(r.startPrograms(), r.createTopics(), r.createInternalTopics(), r.awaitTopics(), r.awaitReplicas()); err != nil {
 		return err
+	}
+	if r.event.onlyKafka {
+		return nil
 	}
 	r.startClients(library.producers, "")
 	r.startClients(library.consumers, "")

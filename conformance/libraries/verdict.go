@@ -71,8 +71,14 @@ func (c control) violations(r result) (texts []string) {
 	}
 	for s := range maps.Keys(r.findings) {
 		found := r.findings[s]
+		ofEarlier := slices.IndexFunc(found, func(text string) bool {
+			name, _, _ := strings.Cut(text, ":")
+			return !strings.HasSuffix(name, newSuffix)
+		})
 		switch {
 		case r.broker != gregor:
+		case r.event.fillsMemory && ofEarlier >= 0:
+			texts = append(texts, fmt.Sprintf("%s in a client that did not start while the memory was full: %s", s.kind, found[ofEarlier]))
 		case r.event.losesNothing && s.kind == lost && !slices.Contains(leaderAcksByDefault, s.library):
 			texts = append(texts, fmt.Sprintf("%s (%d), although gregor syncs each record: %s", s.kind, len(found), found[0]))
 		case r.event.losesNothing && s.kind == resent && c.has(event{name: "kill"}, s):
