@@ -45,6 +45,7 @@ func (cs *Set) makeTransactions(c *config.Broker) {
 		WriteMarkers:   sender.Send,
 		MaxTimeout:     c.Milliseconds("transaction.max.timeout.ms"),
 		Expiration:     c.Milliseconds("transactional.id.expiration.ms"),
+		AbortGrace:     c.Milliseconds("transaction.abort.timed.out.transaction.cleanup.interval.ms") / 2,
 		OverdueDelay:   c.Milliseconds("transaction.abort.timed.out.transaction.cleanup.interval.ms") / 10,
 		ConcurrentWait: c.Milliseconds("add.partitions.to.txn.retry.backoff.max.ms"),
 		MaxBatch:       cs.maxMessageBytes(topic.TransactionState),

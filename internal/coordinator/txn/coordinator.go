@@ -42,6 +42,7 @@ type Options struct {
 	MaxTimeout     time.Duration // transaction.max.timeout.ms
 	Expiration     time.Duration // transactional.id.expiration.ms
 	Holds          hold.Gate     // decides whether IDs may expire by this node's clock
+	AbortGrace     time.Duration // the most by which a transaction outlasts its timeout
 	OverdueDelay   time.Duration // delay before acting on a timeout or expiration that passed before the shard loaded
 	ConcurrentWait time.Duration // how long a request waits for writes and markers of its ID before ErrConcurrent
 	MaxBatch       func() int    // current max.message.bytes of the topic

@@ -362,7 +362,9 @@ func (s *shard) schedule(step *coordinator.Step, e *entry, overdueDelay time.Dur
 		// A two-phase commit (KIP-939) that began under Kafka never times out.
 		return
 	case e.State == Ongoing:
-		due = time.UnixMilli(e.StartMs + int64(e.TimeoutMs))
+		// The writes of librdkafka time out with the transaction. It then aborts, but is fenced for good if this abort comes first.
+		timeout := time.Duration(e.TimeoutMs) * time.Millisecond
+		due = time.UnixMilli(e.StartMs).Add(timeout + min(timeout/4, s.o.AbortGrace))
 	default:
 		due = time.UnixMilli(e.updatedMs).Add(s.o.Expiration)
 	}

@@ -291,6 +291,17 @@ func TestTimeoutAndExpiration(t *testing.T) {
 	})
 }
 
+// The grace lets a producer whose writes have timed out with its transaction abort it first.
+func TestAbortWaitsForTheGrace(t *testing.T) {
+	withHarness(t, func(h *harness) {
+		h.o.AbortGrace = 5 * time.Second
+		p := h.begin(0)
+		h.want(h.add(p), nil)
+		h.want(len(h.markersAfter(64*time.Second)), 0)
+		h.want(len(h.markersAfter(2*time.Second)), 1)
+	})
+}
+
 func TestOverdueWhenLoaded(t *testing.T) {
 	withHarness(t, func(h *harness) {
 		h.want(h.add(h.begin(0)), nil)
