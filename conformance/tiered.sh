@@ -17,11 +17,11 @@ TIER_KEYS=(log.retention.check.interval.ms=500 log.initial.task.delay.ms=0 log.s
   transaction.state.log.{num.partitions=1,replication.factor=1,min.isr=1}
   rlmm.config.remote.log.metadata.topic.{num.partitions=2,replication.factor=1,min.isr=1})
 
-# tiered_topic TOPIC [SEGMENT_BYTES] creates a topic whose segments leave the disk as soon as they are uploaded.
+# tiered_topic TOPIC [SEGMENT_BYTES [FLAGS...]] creates a topic whose segments leave the disk as soon as they are uploaded.
 tiered_topic() {
   : >"$TIERED/$1.sent"
   "$GREGOR" topics create "$1" -b "$BROKER" -c remote.storage.enable=true -c local.retention.ms=1 -c retention.ms=-1 \
-    -c "segment.bytes=${2:-1048576}"
+    -c "segment.bytes=${2:-1048576}" "${@:3}"
 }
 
 # send TOPIC COUNT [KCAT_FLAGS...] appends records of 1 KB, which continue the numbers of the earlier ones.
@@ -197,7 +197,8 @@ gregor_tiers() {
   "$GREGOR" serve "$TIERED/mixed-1.properties" &
   GREGOR_PID=$!
   PIDS+=($!)
-  await 60 "$GREGOR" topics list -b "$BROKER" && tiered_topic shared && tiers_more "$TIERED/mixed-1" shared
+  # With the default factor, the topic would get a second replica when Kafka joins.
+  await 60 "$GREGOR" topics list -b "$BROKER" && tiered_topic shared 1048576 -r 1 && tiers_more "$TIERED/mixed-1" shared
 }
 
 has_kafka() { kcat -L -b "$BROKER" | grep 'broker 2 at'; }
