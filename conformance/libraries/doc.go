@@ -45,9 +45,8 @@
 //	full-connections   closing them            connection-limit   max.connections.per.ip is reached
 //
 // As on Kafka, a rejected group ends the consumers of sarama and kafka-go, and a transaction that times out while it is
-// rejected ends the producers of kafka-python and aiokafka. full-producers fails because that also ends librdkafka's:
-// gregor aborts a transaction on time, and Kafka up to ten seconds later, when librdkafka has usually aborted it itself.
-// kafka.txt lacks connection-limit, so full-connections must run together with it.
+// rejected ends the producers of kafka-python and aiokafka. full-groups fails because each new consumer of franz-go reports
+// the rejected JoinGroup once, which it does not in Kafka's event. It continues, and joins when there is room.
 //
 // # Results
 //
