@@ -72,8 +72,10 @@ kafka_with_shop() {
     "$WORK/console" seed "127.0.0.1:$REAL_PORT" && capture_views "$WORK/views-of-kafka"
 }
 
+# The views also show each key's default, and gregor's default is to sync every record.
 same_views() {
-  gregor_in_place && capture_views "$WORK/views-of-gregor" && diff "$WORK/views-of-kafka" "$WORK/views-of-gregor" && wc -l "$WORK/views-of-kafka"
+  sed -E 's/(flush\.(interval\.)?messages\]\.default = )"9223372036854775807"/\1"1"/' "$WORK/views-of-kafka" >"$WORK/views-expected"
+  gregor_in_place && capture_views "$WORK/views-of-gregor" && diff "$WORK/views-expected" "$WORK/views-of-gregor" && wc -l "$WORK/views-expected"
 }
 
 console_kafka() {
