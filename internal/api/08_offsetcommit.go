@@ -36,7 +36,7 @@ var commitOffsets scratch.Pool[group.CommitOffset]
 // finishCommit sets the error codes of the offsets in c from errs or, if err is not nil, all of them from err. c must not be used
 // afterwards.
 func finishCommit(c *group.CommitRequest, resp *kmsg.OffsetCommitResponse, errs []error, err error) {
-	code := errcode.OfGroup(err)
+	code := errcode.OfCommit(err)
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			switch p := &t.Partitions[i]; {

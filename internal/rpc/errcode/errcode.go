@@ -204,6 +204,15 @@ func OfGroup(err error) int16 {
 	return k.Code
 }
 
+// OfCommit returns the error code for an offset commit that has failed as a whole.
+func OfCommit(err error) int16 {
+	isTooLarge := errors.Is(err, coordinator.ErrBatchTooLarge) || errors.Is(err, record.ErrTooLarge) || errors.Is(err, commitlog.ErrRecordListTooLarge)
+	if isTooLarge {
+		return kerr.InvalidCommitOffsetSize.Code
+	}
+	return OfGroup(err)
+}
+
 // OfTxn returns the error code for an error of the transaction coordinator. knowsFenced reports whether the client's
 // version supports PRODUCER_FENCED (KIP-588).
 func OfTxn(err error, knowsFenced bool) int16 {
