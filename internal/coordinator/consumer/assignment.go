@@ -119,3 +119,10 @@ func (a Assignment) OfTopic(id uuid.UUID) Assignment {
 	}
 	return a[start:end:end]
 }
+
+// Covers reports whether a has all of the first count partitions of a topic.
+func (a Assignment) Covers(topic uuid.UUID, count int) bool {
+	start, _ := a.find(Partition{topic, 0})
+	end, _ := a.find(Partition{topic, int32(count)})
+	return end-start == count
+}

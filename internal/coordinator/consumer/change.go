@@ -1,6 +1,7 @@
 package consumer
 
 import (
+	"cmp"
 	"maps"
 	"reflect"
 	"slices"
@@ -28,6 +29,7 @@ type Change struct {
 	in     Inputs
 	before epochs
 	undo   []func()
+	due    string // a reason for the next bump, which the change has not made yet
 }
 
 // Change begins a change of the group.
@@ -97,6 +99,7 @@ func (c *Change) dropIfUnused(pattern string) {
 // bump increments the group epoch if reason is not empty, or if the metadata of the subscribed topics has changed.
 func (c *Change) bump(reason string) {
 	g := c.g
+	reason, c.due = cmp.Or(reason, c.due), ""
 	if reason == "" && g.hashedAt == c.in.Image.Offset {
 		return
 	}
@@ -223,14 +226,4 @@ func (c *Change) Resolve(found map[string]*Resolved) {
 		c.resolve(p, found[p])
 	}
 	c.bump(reason)
-}
-
-// AddClassicMembers fills a new group with the members of a classic group. The Target of each becomes its current
-// assignment, and the generation becomes the epoch.
-func (c *Change) AddClassicMembers(generation int32, members []*Member) {
-	for _, m := range members {
-		c.add(&Member{m.ID, m.Metadata, m.Target, Current{Epoch: generation, PreviousEpoch: generation, Assigned: m.Target.WithEpoch(generation)}})
-	}
-	c.setEpoch(generation, c.g.hashTopics(c.in.Image))
-	c.setTargetEpoch(0)
 }

@@ -25,7 +25,7 @@ type Group struct {
 	topics     counts[string]    // members that subscribe to a topic by name, plus patterns that match it
 	patterns   counts[string]
 	assignors  counts[string]
-	holders    counts[Partition] // exceeds 1 only while replaying a compacted log, or if a classic leader assigned a partition twice
+	holders    counts[Partition] // exceeds 1 only while a log is replayed
 	reconciled counts[int32]     // Stable members, by epoch
 	classic    int
 	protocols  counts[string] // classic members that support each protocol

@@ -11,7 +11,7 @@ import (
 // newWithAllRecords returns a group whose log has records of every type that gregor writes.
 func newWithAllRecords(t *testing.T) *fixture {
 	f := newRevoking(t)
-	f.send("b", nil, func(m *Metadata) { m.Pattern, m.Classic = "t1", classicMember("", nil, "range").Classic })
+	f.send("b", nil, func(m *Metadata) { m.Pattern, m.Classic = "t1", classicMember("", nil, nil, "range").Classic })
 	f.resolvePatterns()
 	return f
 }

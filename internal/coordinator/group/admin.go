@@ -62,8 +62,8 @@ type Description struct {
 	Members      []MemberDescription
 }
 
-// A MemberDescription describes a member of a classic group. Metadata is empty unless the group is Stable. The shard
-// owns the byte slices, so the caller must not modify them.
+// A MemberDescription describes a member of a classic group. Metadata and Assignment are empty unless the group is
+// Stable. The shard owns the byte slices, so the caller must not modify them.
 type MemberDescription struct {
 	ID         string
 	InstanceID *string
@@ -86,10 +86,10 @@ func (s *Shard) Describe(id string) Description {
 	for _, m := range g.members {
 		v := MemberDescription{
 			ID: m.id, InstanceID: m.instanceID, ClientID: m.clientID, ClientHost: m.clientHost,
-			Metadata: []byte{}, Assignment: m.assignment,
+			Metadata: []byte{}, Assignment: []byte{},
 		}
 		if g.state == Stable {
-			v.Metadata = m.metadata(g.protocol)
+			v.Metadata, v.Assignment = m.metadata(g.protocol), m.assignment
 		}
 		d.Members = append(d.Members, v)
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 )
 
@@ -27,7 +28,10 @@ func (classicGroup) activate(s *Shard, step *coordinator.Step, g *group) {
 	for _, m := range g.members {
 		s.refreshSession(step, g, m)
 	}
-	if len(g.members) > s.cfg.MaxSize {
+	switch {
+	case g.state == PreparingRebalance:
+		s.prepareRebalance(step, g, "the group had not rebalanced since its downgrade")
+	case len(g.members) > s.cfg.MaxSize:
 		s.prepareRebalance(step, g, "the group was loaded with more members than group.max.size")
 	}
 }
@@ -113,6 +117,34 @@ func (c classicGroup) assignedPartitions(img *metadata.Image, t *metadata.Topic)
 		}
 	}
 	return count
+}
+
+// hasUnassigned reports whether the assignment of a group of consumers lacks a partition of a subscribed topic. It returns
+// false if the members' bytes cannot be decoded.
+func (g *group) hasUnassigned(img *metadata.Image) bool {
+	if !g.isConsumer() {
+		return false
+	}
+	var assigned consumer.Assignment
+	subscribed := map[*metadata.Topic]bool{}
+	for _, m := range g.members {
+		topics, topicsErr := subscription(m.metadata(g.protocol))
+		partitions, _, partitionsErr := parseAssignment(m.assignment, img)
+		if topicsErr != nil || partitionsErr != nil {
+			return false
+		}
+		assigned = append(assigned, partitions...)
+		for _, name := range topics {
+			subscribed[img.Topic(name)] = true
+		}
+	}
+	assigned = assigned.Sorted()
+	for t := range subscribed {
+		if t != nil && !assigned.Covers(t.ID, len(t.Partitions)) {
+			return true
+		}
+	}
+	return false
 }
 
 // expiryBase starts the retention period of an empty group's offsets when the last member left. The period starts at

@@ -47,8 +47,8 @@ func (s *Shard) classicMemberJoin(step *coordinator.Step, g *group, r *JoinReque
 		m = change.joiningMember(id, r.InstanceID)
 	}
 	m = change.Heartbeat(m, consumer.Metadata{
-		InstanceID: cmp.Or(r.InstanceID, m.InstanceID), Rack: cmp.Or(sub.Rack, m.Rack), ClientID: r.ClientID, ClientHost: r.ClientHost,
-		Topics: sub.Topics, RebalanceTimeout: r.RebalanceTimeout, Assignor: m.Assignor,
+		InstanceID: cmp.Or(r.InstanceID, m.InstanceID), Rack: sub.Rack, ClientID: r.ClientID, ClientHost: r.ClientHost,
+		Topics: sub.Topics, RebalanceTimeout: r.RebalanceTimeout,
 		Classic: &consumer.Classic{SessionTimeout: r.SessionTimeout, Protocols: r.Protocols},
 	}, ownedBy(&sub, s.o.Metadata()))
 	s.writeChange(step, change, func(step *coordinator.Step, err error) {
@@ -67,13 +67,9 @@ func (s *Shard) classicMemberJoin(step *coordinator.Step, g *group, r *JoinReque
 }
 
 // maybeDowngrade converts a consumer group that has only classic members to a classic group, and reports whether it
-// did. The generation is epoch, which the members already know. The group rebalances unless all members have reached
-// their targets for that epoch.
+// did. The generation is epoch, which the members already know.
 func (s *Shard) maybeDowngrade(step *coordinator.Step, g *group, epoch int32) bool {
-	var reason string
-	if g.currentState() != Stable || g.consumer().Epoch != epoch {
-		reason = "the group was downgraded because all members use the classic protocol"
-	}
+	const reason = "the group was downgraded because all members use the classic protocol"
 	return s.mayDowngrade(g, nil) && s.downgrade(step, g, epoch, reason, nil, s.warnOnError(g, "failed to downgrade consumer group to a classic group"))
 }
 
@@ -84,8 +80,13 @@ func (s *Shard) checkClassicJoin(c *consumerGroup, r *JoinRequest) (sub kmsg.Con
 		err = ErrInconsistentGroupProtocol
 	case c.isFullFor(r.MemberID, r.InstanceID, s.cfg.ConsumerMaxSize):
 		err = ErrGroupMaxSizeReached
-	case r.ProtocolType != consumerType || !c.SupportsAny(r.Protocols):
+	case r.ProtocolType != consumerType:
 		err = ErrInconsistentGroupProtocol
+	case !c.SupportsAny(r.Protocols):
+		err = ErrInconsistentGroupProtocol
+		if slices.ContainsFunc(c.Members(), c.MayLackProtocols) {
+			err = errProtocolsUnknown
+		}
 	case r.MemberID == "" && r.InstanceID == nil && r.NeedKnownID:
 		err = ErrMemberIDRequired
 	case r.MemberID != "" && r.InstanceID != nil:
@@ -119,14 +120,26 @@ func (s *Shard) requestRejoin(step *coordinator.Step, g *group, m *consumer.Memb
 	return ErrRebalanceInProgress
 }
 
+// checkSync returns an error if a classic member cannot get its assignment.
+func (c *consumerGroup) checkSync(s *Shard, step *coordinator.Step, g *group, m *consumer.Member, r *SyncRequest) error {
+	isBehind := m.Epoch < c.TargetEpoch
+	mustRevoke := m.State == consumer.Unrevoked
+	hasOtherProtocol := !r.expects(consumerType, m.Classic.Protocols[0].Name)
+	switch {
+	case isBehind && !mustRevoke:
+		return s.requestRejoin(step, g, m)
+	case isBehind && hasOtherProtocol: // it may have joined before the upgrade, and name the protocol of the classic group
+		return s.requestRejoin(step, g, m)
+	case hasOtherProtocol:
+		return ErrInconsistentGroupProtocol
+	}
+	return nil
+}
+
 func (c *consumerGroup) sync(s *Shard, step *coordinator.Step, g *group, r *SyncRequest, reply func(*SyncResponse)) {
 	m, err := c.findClassicMember(r.MemberID, r.InstanceID, r.Generation)
-	switch {
-	case err != nil:
-	case !r.expects(consumerType, m.Classic.Protocols[0].Name):
-		err = ErrInconsistentGroupProtocol
-	case m.Epoch < c.TargetEpoch && m.State != consumer.Unrevoked:
-		err = s.requestRejoin(step, g, m)
+	if err == nil {
+		err = c.checkSync(s, step, g, m, r)
 	}
 	if err != nil {
 		reply(&SyncResponse{Err: err})

@@ -1,17 +1,12 @@
 package group
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
-	"pgregory.net/rapid"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
@@ -28,15 +23,17 @@ func defaultSettings(string) Settings {
 
 // grow adds partitions to a topic, creating it if necessary. A count of 0 deletes the topic.
 func (h *harness) grow(name string, count int) {
-	records, had := []metadata.Record{&metadata.TopicRecord{Name: name, TopicID: idOf(name)}}, 0
+	id := idOf(name)
+	id[0] = h.incarnation
+	records, had := []metadata.Record{&metadata.TopicRecord{Name: name, TopicID: id}}, 0
 	if t := h.img.Topic(name); t != nil {
-		records, had = nil, len(t.Partitions)
+		records, id, had = nil, t.ID, len(t.Partitions)
 	}
 	for p := range count {
-		records = append(records, &metadata.PartitionRecord{TopicID: idOf(name), PartitionID: int32(had + p), Replicas: []int32{0}})
+		records = append(records, &metadata.PartitionRecord{TopicID: id, PartitionID: int32(had + p), Replicas: []int32{0}})
 	}
 	if count == 0 {
-		records = append(records, &metadata.RemoveTopicRecord{TopicID: idOf(name)})
+		records = append(records, &metadata.RemoveTopicRecord{TopicID: id})
 	}
 	var err error
 	if h.img, _, err = h.img.Apply(records, h.img.Offset+1, 1); err != nil {
@@ -94,198 +91,6 @@ func (h *harness) explain(a args) {
 	}
 }
 
-// A modelClient is a consumer that follows its protocol but loses some responses.
-type modelClient struct {
-	HeartbeatRequest
-	classic, waiting, joined bool
-}
-
-type consumerModel struct {
-	*harness
-	clients      []*modelClient
-	incarnations int
-}
-
-// TestConsumerModel runs clients of both protocols with shared batches and failing appends (docs/decisions/0024). No
-// partition may have two consumers, the state in memory must equal a replay of the full log and of the compacted log,
-// and eventually every partition must be consumed.
-func TestConsumerModel(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		c := &consumerModel{harness: newHarness()}
-		c.cfg.Downgrade = false
-		c.restart()
-		c.grow("t", 5)
-		for _, instance := range []*string{nil, nil, nil, new("i"), new("j")} {
-			c.clients = append(c.clients, &modelClient{HeartbeatRequest: HeartbeatRequest{InstanceID: instance}})
-			c.restartClient(t, c.clients[len(c.clients)-1])
-		}
-		anyClient := func(t *rapid.T) *modelClient { return c.clients[rapid.IntRange(0, len(c.clients)-1).Draw(t, "client")] }
-		beats := func(t *rapid.T) {
-			for range 5 {
-				c.send(anyClient(t), rapid.IntRange(0, 5).Draw(t, "lost") == 5)
-			}
-		}
-		t.Repeat(map[string]func(*rapid.T){
-			"heartbeats": beats, "heartbeats 2": beats, "heartbeats 3": beats,
-			"resubscribe": func(t *rapid.T) { anyClient(t).subscribe(t) },
-			"leave":       func(t *rapid.T) { c.leave(t, anyClient(t)) },
-			"topic":       func(t *rapid.T) { c.grow("u", rapid.IntRange(0, 2).Draw(t, "more")) },
-			"advance": func(t *rapid.T) {
-				c.commit()
-				c.advance(time.Duration(rapid.IntRange(1, 30).Draw(t, "seconds")) * time.Second)
-			},
-			"hold":    func(*rapid.T) { c.hold = true },
-			"release": func(*rapid.T) { c.hold = false; c.commit() },
-			"fail":    func(*rapid.T) { c.failAs = errors.New("disk failure") },
-			"restart": func(*rapid.T) { c.commit(); c.restart() },
-			"":        c.check,
-		})
-		c.settle(t)
-	})
-}
-
-func (r *modelClient) subscribe(t *rapid.T) {
-	r.Topics = rapid.SampledFrom([][]string{{"t"}, {"u", "t"}, {"u"}, {}}).Draw(t, "topics")
-	r.Pattern = new(rapid.SampledFrom([]string{"", "", ".", "u", "none"}).Draw(t, "pattern"))
-	r.Assignor = rapid.SampledFrom([]*string{nil, new("range")}).Draw(t, "assignor")
-}
-
-func (c *consumerModel) restartClient(t *rapid.T, r *modelClient) {
-	c.incarnations++
-	r.Group, r.MemberID, r.Epoch, r.Owned, r.RebalanceTimeout = "g", fmt.Sprint("m", c.incarnations), 0, consumer.Assignment{}, new(20*time.Second)
-	r.classic = r != c.clients[0] && r.InstanceID == nil && rapid.Bool().Draw(t, "classic")
-	r.subscribe(t)
-}
-
-func (c *consumerModel) leave(t *rapid.T, r *modelClient) {
-	if r.waiting {
-		return
-	}
-	r.Epoch, r.classic = consumer.EpochLeave, false
-	if r.InstanceID != nil {
-		r.Epoch = consumer.EpochStaticLeave
-	}
-	c.send(r, true)
-	c.restartClient(t, r)
-}
-
-func (c *consumerModel) send(r *modelClient, lost bool) {
-	if r.waiting {
-		return
-	}
-	r.waiting = true
-	req, onResponse := r.HeartbeatRequest, func(resp HeartbeatResponse) {
-		_, failed := errors.AsType[*AppendError](resp.Err)
-		r.waiting = false
-		switch {
-		case lost || failed || resp.Err == ErrRebalanceInProgress:
-		case resp.Err != nil:
-			r.Epoch, r.Owned = 0, consumer.Assignment{}
-		default:
-			r.Epoch, r.Owned = resp.Epoch, append(consumer.Assignment{}, *resp.Assignment...)
-		}
-	}
-	c.step(func(step *coordinator.Step) {
-		if r.classic {
-			c.sendClassic(step, r, onResponse)
-		} else {
-			c.shard.ConsumerHeartbeat(step, &req, onResponse)
-		}
-	})
-}
-
-// sendClassic sends a classic heartbeat, followed by JoinGroup if the heartbeat fails and by SyncGroup otherwise.
-func (c *consumerModel) sendClassic(step *coordinator.Step, r *modelClient, onResponse func(HeartbeatResponse)) {
-	err := c.shard.Heartbeat(step, "g", r.MemberID, nil, r.Epoch)
-	if err == nil || r.joined {
-		r.joined = false
-		c.shard.Sync(step, &SyncRequest{Group: "g", MemberID: r.MemberID, Generation: r.Epoch}, func(resp *SyncResponse) {
-			a, _, _ := parseAssignment(resp.Assignment, c.img)
-			onResponse(HeartbeatResponse{Err: resp.Err, Epoch: r.Epoch, Assignment: &a})
-		})
-		return
-	}
-	if err != ErrRebalanceInProgress {
-		r.Owned = consumer.Assignment{}
-	}
-	sub := kmsg.ConsumerMemberMetadata{Version: 1, Topics: r.Topics}
-	for id, part := range r.Owned.Topics() {
-		sub.OwnedPartitions = append(sub.OwnedPartitions, kmsg.ConsumerMemberMetadataOwnedPartition{Topic: string(id[15:]), Partitions: part.Indexes()})
-	}
-	c.shard.Join(step, &JoinRequest{
-		Group: "g", MemberID: r.MemberID, SessionTimeout: 45 * time.Second, RebalanceTimeout: 20 * time.Second, ProtocolType: consumerType,
-		Protocols: []Protocol{{Name: "range", Metadata: sub.AppendTo(nil)}},
-	}, func(resp *JoinResponse) {
-		r.joined = resp.Err == nil
-		onResponse(HeartbeatResponse{Err: resp.Err, Epoch: resp.Generation, Assignment: &r.Owned})
-	})
-}
-
-// read returns the member that consumes each partition, and fails the test if a partition has two.
-func (c *consumerModel) read(t *rapid.T) map[consumer.Partition]string {
-	all := map[consumer.Partition]string{}
-	for _, r := range c.clients {
-		if g := c.shard.groups["g"]; g == nil || g.consumer().Member(r.MemberID) == nil {
-			continue
-		}
-		for _, s := range r.Owned {
-			if all[s.Partition] != "" && s.Topic == idOf("t") { // topic u is recreated with the same ID, unlike a real topic
-				t.Fatalf("%s and %s both consume %v", r.MemberID, all[s.Partition], s)
-			}
-			all[s.Partition] = r.MemberID
-		}
-	}
-	return all
-}
-
-func (c *consumerModel) check(t *rapid.T) {
-	c.checkFootprints(t)
-	if len(c.held) > 0 {
-		return
-	}
-	c.read(t)
-	last := map[string]int64{}
-	for _, r := range c.log {
-		last[string(r.Key)] = r.Offset
-	}
-	compacted := slices.DeleteFunc(slices.Clone(c.log), func(r coordinator.Replayed) bool { return last[string(r.Key)] != r.Offset || r.Value == nil })
-	for _, log := range [][]coordinator.Replayed{c.log, compacted} {
-		loaded := &harness{cfg: c.cfg, log: log, img: c.img}
-		loaded.restart()
-		if got, want := c.stateOf(t), loaded.stateOf(t); got != want {
-			t.Fatalf("the group in memory is\n%s, but replaying the log yields\n%s", got, want)
-		}
-	}
-}
-
-func (h *harness) stateOf(t *rapid.T) string {
-	b, err := json.Marshal(h.shard.DescribeConsumer("g"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return strings.ReplaceAll(string(b), "null", "[]")
-}
-
-func (c *consumerModel) settle(t *rapid.T) {
-	c.hold, c.failAs = false, nil
-	c.commit()
-	for range 40 {
-		for _, r := range c.clients {
-			c.send(r, false)
-		}
-		c.advance(2 * time.Second)
-	}
-	g, want := c.shard.groups["g"], 0
-	for topic := range c.img.Topics() {
-		if g.isSubscribed(topic.Name) {
-			want += len(topic.Partitions)
-		}
-	}
-	if got := len(c.read(t)); got != want || g.currentState() != Stable || g.size() != len(c.clients) {
-		t.Fatalf("the group has %d members and is %v; they consume %d of %d partitions", g.size(), g.currentState(), got, want)
-	}
-}
-
 func TestBadInput(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newEmpty(t, Options{Settings: defaultSettings, Metadata: func() *metadata.Image { return metadata.NewImage("") }})
@@ -315,7 +120,7 @@ func TestBadInput(t *testing.T) {
 		f(ErrUnsupportedAssignor, func(r *HeartbeatRequest) { r.Assignor = &long })
 		f(ErrInvalidRegularExpression, func(r *HeartbeatRequest) { r.Pattern = new("(" + long[2:]) })
 		f(coordinator.ErrBatchTooLarge, func(r *HeartbeatRequest) { r.Topics = many(249) })
-		f(ErrGroupIDNotFound, func(r *HeartbeatRequest) { r.Epoch = 1 }) // the rejected requests did not create the group
+		f(ErrGroupIDNotFound, func(r *HeartbeatRequest) { r.Epoch = -1 }) // the rejected requests did not create the group
 		f(nil, func(r *HeartbeatRequest) { r.Topics = many(40) })
 		f(nil, func(r *HeartbeatRequest) { r.Group, r.MemberID = long[1:], long[1:] })
 

@@ -115,13 +115,7 @@ func New(o Options) *Coordinator {
 
 func (c *Coordinator) newShard(partition int32) *Shard {
 	source := c.o.Random(partition)
-	return c.o.newShard(func() string { return newID(source) })
-}
-
-// newID returns a random UUID in hexadecimal notation with dashes, as in Kafka's member IDs.
-func newID(random io.Reader) string {
-	u := uuid.From(random)
-	return fmt.Sprintf("%x-%x-%x-%x-%x", u[:4], u[4:6], u[6:8], u[8:10], u[10:])
+	return c.o.newShard(func() string { return newID(source, c.o.Now()) })
 }
 
 // Lead makes this broker the coordinator of a partition of __consumer_offsets. It returns immediately; requests for the

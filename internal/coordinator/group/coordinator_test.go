@@ -84,7 +84,7 @@ func TestCoordinatorDefaults(t *testing.T) {
 func TestCoordinatorRandom(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := newEmpty(t, Options{Random: func(int32) io.Reader { return sevens{} }})
-		if r := joinFirst(t.Context(), c, "g"); r.Err != nil || !strings.HasPrefix(r.MemberID, "c-77777777-7777-") {
+		if r := joinFirst(t.Context(), c, "g"); r.Err != nil || !strings.HasSuffix(r.MemberID, "-777777777777") {
 			t.Errorf("got %+v", r)
 		}
 	})

@@ -3,6 +3,8 @@ package group
 import (
 	"errors"
 	"fmt"
+
+	"github.com/gregor-kafka/gregor/internal/coordinator"
 )
 
 // Errors with which the coordinator rejects a request, named after Kafka's error codes. Some responses, such as those
@@ -32,6 +34,9 @@ var (
 	ErrInvalidRegularExpression  = errors.New("the subscription pattern is not a valid RE2 regular expression")
 	ErrNoMemberEpochs            = errors.New("members that use the consumer protocol must use OffsetCommit version 9 or later")
 )
+
+// errProtocolsUnknown makes a client repeat its JoinGroup after a backoff.
+var errProtocolsUnknown = fmt.Errorf("%w: the protocols of the group's members are not known yet", coordinator.ErrLoading)
 
 // An AppendError reports that a change to a group could not be written. Err is the error from the log; the client
 // receives the error code that Kafka's coordinator maps it to.

@@ -64,6 +64,8 @@ type classic struct {
 	protocol     string // selected for the current generation; "" if there is none
 	leader       string // member ID; "" if there is none
 
+	hasLoadedGeneration bool // no join phase has ended since the group was loaded
+
 	// members is in join order; byID and static index it.
 	// Invariant: leader is the ID of a member, or "" if there are no members.
 	members []*member
@@ -222,21 +224,6 @@ func (g *group) rebalanceTimeout() time.Duration {
 	return longest
 }
 
-// accepts reports whether a member with this protocol type and these protocols may join. It must have the group's
-// protocol type and at least one protocol that all current members support.
-func (g *group) accepts(protocolType string, protocols []Protocol) bool {
-	if protocolType == "" || len(protocols) == 0 {
-		return false
-	}
-	if len(g.members) == 0 {
-		return true
-	}
-	common := g.commonProtocols()
-	return protocolType == g.protocolType && slices.ContainsFunc(protocols, func(p Protocol) bool {
-		return slices.Contains(common, p.Name)
-	})
-}
-
 // commonProtocols returns the protocols that all members support, in the first member's order of preference.
 func (g *group) commonProtocols() []string {
 	var common []string
@@ -267,6 +254,7 @@ func (g *group) selectProtocol() string {
 // nextGeneration ends the join phase and starts the next generation.
 func (g *group) nextGeneration(nowMs int64) {
 	g.generation++
+	g.hasLoadedGeneration = false
 	clear(g.pendingSyncMembers)
 	if len(g.members) == 0 {
 		g.protocol, g.leader = "", ""

@@ -14,8 +14,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 )
 
-// A HeartbeatRequest is a ConsumerGroupHeartbeat request. A nil field is unchanged since the previous heartbeat. The
-// shard retains the request's strings.
+// A HeartbeatRequest is a ConsumerGroupHeartbeat request. A nil field is unchanged since the previous heartbeat, except
+// in a join. The shard retains the request's strings.
 type HeartbeatRequest struct {
 	Group            string
 	MemberID         string // if empty, the coordinator generates one (version 0)
@@ -94,8 +94,12 @@ func (r *HeartbeatRequest) isFull() bool {
 	return r.RebalanceTimeout != nil && (r.Topics != nil || r.Pattern != nil) && r.Owned != nil
 }
 
-// applyTo returns the member metadata m, updated with the fields that the request sets.
+// applyTo returns the member metadata m, updated with the fields that the request sets. A join states the whole member,
+// so it inherits nothing from the process that it replaces.
 func (r *HeartbeatRequest) applyTo(m consumer.Metadata) consumer.Metadata {
+	if r.Epoch == consumer.EpochJoin {
+		m = consumer.Metadata{InstanceID: m.InstanceID}
+	}
 	m.ClientID, m.ClientHost, m.Classic = r.ClientID, r.ClientHost, nil
 	m.InstanceID, m.Rack, m.Assignor = cmp.Or(r.InstanceID, m.InstanceID), cmp.Or(r.Rack, m.Rack), cmp.Or(r.Assignor, m.Assignor)
 	m.RebalanceTimeout, m.Pattern = *cmp.Or(r.RebalanceTimeout, &m.RebalanceTimeout), *cmp.Or(r.Pattern, &m.Pattern)
@@ -112,6 +116,9 @@ func (s *Shard) ConsumerHeartbeat(step *coordinator.Step, r *HeartbeatRequest, r
 		s.consumerLeave(step, g, r, reply)
 	case g.consumer() != nil:
 		s.applyHeartbeat(step, s.beginChange(step, g), r, reply)
+	case r.Epoch > 0 && (g == nil || g.kind() == typeClassic):
+		// The group was downgraded or deleted after the member had expired. Kafka's GROUP_ID_NOT_FOUND would stop the client.
+		reply(HeartbeatResponse{Err: ErrUnknownMemberID})
 	case r.Epoch != consumer.EpochJoin || g != nil && g.kind() != typeClassic:
 		reply(HeartbeatResponse{Err: errWrongType(g, typeConsumer)})
 	case g == nil && !s.makeRoom(1):
@@ -119,7 +126,7 @@ func (s *Shard) ConsumerHeartbeat(step *coordinator.Step, r *HeartbeatRequest, r
 	case g == nil:
 		s.applyHeartbeat(step, s.beginChange(step, s.groupFor(r.Group)), r, reply)
 	case step.RequireExclusive():
-		change, err := s.upgrade(step, g)
+		change, err := s.upgrade(step, g, r.InstanceID)
 		if err != nil {
 			reply(HeartbeatResponse{Err: fmt.Errorf("%w as a consumer group, and the classic group cannot be upgraded: %w", ErrGroupIDNotFound, err)})
 			return
@@ -212,6 +219,8 @@ func (c *consumerGroup) find(id string, instanceID *string) (*consumer.Member, e
 	switch {
 	case m == nil:
 		return nil, ErrUnknownMemberID
+	case m.ID != id && m.Classic != nil:
+		return nil, errOtherMemberID(id, m.ID)
 	case m.ID != id:
 		return nil, ErrFencedInstanceID
 	}

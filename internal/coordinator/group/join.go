@@ -1,7 +1,6 @@
 package group
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -69,9 +68,6 @@ func (s *Shard) Join(step *coordinator.Step, r *JoinRequest, reply func(*JoinRes
 	}
 }
 
-// newMemberID generates a member ID that starts with name, which is the client ID or the instance ID.
-func (s *Shard) newMemberID(name string) string { return fmt.Sprintf("%.1000s-%s", name, s.newID()) }
-
 // joinClassic handles JoinGroup for a classic group. g is nil if the group does not exist.
 func (s *Shard) joinClassic(step *coordinator.Step, g *group, r *JoinRequest, reply func(*JoinResponse)) {
 	switch {
@@ -86,8 +82,9 @@ func (s *Shard) joinClassic(step *coordinator.Step, g *group, r *JoinRequest, re
 		s.recount(g)
 		reply(joinFailure("", ErrGroupMaxSizeReached))
 		return
-	case !acceptedBy(g, r):
-		reply(joinFailure(r.MemberID, ErrInconsistentGroupProtocol))
+	}
+	if err := s.checkProtocols(step, g, r); err != nil {
+		reply(joinFailure(r.MemberID, err))
 		return
 	}
 	if err := s.admitJoin(g, r); err != nil {
@@ -103,12 +100,41 @@ func (s *Shard) joinClassic(step *coordinator.Step, g *group, r *JoinRequest, re
 	s.recount(g)
 }
 
-// acceptedBy reports whether the protocols of r are compatible with g, or with a new group if g is nil.
-func acceptedBy(g *group, r *JoinRequest) bool {
-	if g == nil {
-		return newGroup("").accepts(r.ProtocolType, r.Protocols)
+// checkProtocols returns an error unless a join has the group's protocol type, and a protocol that all members support.
+// g is nil if the group does not exist.
+func (s *Shard) checkProtocols(step *coordinator.Step, g *group, r *JoinRequest) error {
+	switch {
+	case r.ProtocolType == "" || len(r.Protocols) == 0:
+		return ErrInconsistentGroupProtocol
+	case g == nil || len(g.members) == 0:
+		return nil
+	case r.ProtocolType != g.protocolType:
+		return ErrInconsistentGroupProtocol
 	}
-	return g.accepts(r.ProtocolType, r.Protocols)
+
+	var replaced *member
+	if r.MemberID == "" && r.InstanceID != nil {
+		replaced = g.static[*r.InstanceID]
+	}
+	mayBeShared := false
+	for _, p := range r.Protocols {
+		lacks := func(m *member) bool { return m != replaced && !m.supports(p.Name) }
+		if !slices.ContainsFunc(g.members, lacks) {
+			return nil
+		}
+		surelyLacks := func(m *member) bool { return lacks(m) && !m.mayLackProtocols }
+		mayBeShared = mayBeShared || !slices.ContainsFunc(g.members, surelyLacks)
+	}
+	if !mayBeShared {
+		return ErrInconsistentGroupProtocol
+	}
+
+	// One rebalance makes the loaded members list their protocols. A static member that misses it expires.
+	if g.state == Stable && g.hasLoadedGeneration {
+		s.prepareRebalance(step, g, "a client asks to join with another protocol")
+		s.recount(g)
+	}
+	return errProtocolsUnknown
 }
 
 // hasRoom reports whether group.max.size allows the member to join. In PreparingRebalance, only the members that have

@@ -21,7 +21,10 @@ type member struct {
 	rebalanceTimeout time.Duration
 	sessionTimeout   time.Duration
 	protocols        []Protocol // in order of preference
-	assignment       []byte     // for the current generation; set once it has been written to the log
+	assignment       []byte     // its part of the last assignment that was written to the log
+
+	// mayLackProtocols is set from loading until the member's next join, because the log has only the selected protocol.
+	mayLackProtocols bool
 
 	isNew bool                // has not been part of a generation yet
 	join  func(*JoinResponse) // responds to the waiting JoinGroup request; nil if there is none
@@ -82,5 +85,5 @@ func equalProtocols(a, b []Protocol) bool {
 func (m *member) update(r *JoinRequest) {
 	m.clientID, m.clientHost = r.ClientID, r.ClientHost
 	m.sessionTimeout, m.rebalanceTimeout = r.SessionTimeout, r.RebalanceTimeout
-	m.protocols = r.Protocols
+	m.protocols, m.mayLackProtocols = r.Protocols, false
 }

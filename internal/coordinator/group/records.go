@@ -78,11 +78,15 @@ func groupKey(group string) []byte {
 	return k.AppendTo(nil)
 }
 
-// record encodes a classic group, with the given assignments for its members.
+// record encodes a classic group, with the given assignments for its members. A group that owes a rebalance is stored
+// without a leader, which Kafka accepts.
 func (g *group) record(assignments map[string][]byte) coordinator.Record {
 	v := kmsg.GroupMetadataValue{
 		Version: groupVersion, ProtocolType: g.protocolType, Generation: g.generation,
 		Protocol: orNull(g.protocol), Leader: orNull(g.leader), CurrentStateTimestamp: g.since,
+	}
+	if g.state == PreparingRebalance {
+		v.Leader = nil
 	}
 	for _, m := range g.members {
 		v.Members = append(v.Members, kmsg.GroupMetadataValueMember{
@@ -107,7 +111,7 @@ func parseGroup(id string, value []byte) (*group, error) {
 	}
 	g := newGroup(id)
 	g.generation, g.protocolType, g.since = v.Generation, v.ProtocolType, v.CurrentStateTimestamp
-	g.protocol = orBlank(v.Protocol)
+	g.protocol, g.hasLoadedGeneration = orBlank(v.Protocol), true
 	for i := range v.Members {
 		if g.byID[v.Members[i].MemberID] != nil {
 			return nil, fmt.Errorf("the record of group %q lists member %q twice", id, v.Members[i].MemberID)
@@ -117,7 +121,11 @@ func parseGroup(id string, value []byte) (*group, error) {
 	if leader := orBlank(v.Leader); g.byID[leader] != nil {
 		g.leader = leader
 	}
-	if len(g.members) > 0 {
+	switch {
+	case len(g.members) == 0:
+	case v.Leader == nil:
+		g.state = PreparingRebalance
+	default:
 		g.state = Stable
 	}
 	return g, nil
@@ -130,6 +138,7 @@ func parseMember(v *kmsg.GroupMetadataValueMember, protocol string) *member {
 		rebalanceTimeout: time.Duration(v.RebalanceTimeoutMillis) * time.Millisecond,
 		protocols:        []Protocol{{Name: protocol, Metadata: append([]byte{}, v.Subscription...)}},
 		assignment:       append([]byte{}, v.Assignment...),
+		mayLackProtocols: true,
 	}
 	if v.RebalanceTimeoutMillis < 0 { // version 0 has no rebalance timeout
 		m.rebalanceTimeout = m.sessionTimeout

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -29,6 +31,11 @@ func TestScripts(t *testing.T) {
 			h.out.Reset()
 			h.run(t, d)
 			h.checkInvariants(t)
+			if h.isQuiet {
+				text := recordLines.ReplaceAllString(h.out.String(), "")
+				h.out.Reset()
+				h.out.WriteString(text)
+			}
 			if h.out.Len() == 0 {
 				return "ok\n"
 			}
@@ -36,6 +43,8 @@ func TestScripts(t *testing.T) {
 		})
 	})
 }
+
+var recordLines = regexp.MustCompile(`(?m)^log .*\n`)
 
 // A harness is a shard with an in-memory log and a virtual clock.
 type harness struct {
@@ -51,7 +60,10 @@ type harness struct {
 	failAs error // error for the next append
 	out    strings.Builder
 
-	configure func(*Options) // may be nil
+	configure   func(*Options) // may be nil
+	isQuiet     bool           // scripts do not show the records
+	hasRealIDs  bool           // member IDs end with a UUID instead of a counter
+	incarnation byte           // the first byte of the IDs of new topics
 }
 
 func newHarness() *harness {
@@ -68,13 +80,21 @@ func (h *harness) restart() {
 	}
 	o := New(options).o
 	o.topicCreated.Store(h.img.Offset)
-	h.shard, h.tasks = o.newShard(func() string { h.ids++; return strconv.Itoa(h.ids) }), nil
+	h.shard, h.tasks = o.newShard(h.newID), nil
 	for _, r := range h.log {
 		if err := h.shard.Replay(r); err != nil {
 			h.printf("replay: %v", err)
 		}
 	}
 	h.step(h.shard.Loaded)
+}
+
+func (h *harness) newID() string {
+	h.ids++
+	if h.hasRealIDs {
+		return newID(rand.NewChaCha8([32]byte{byte(h.ids), byte(h.ids >> 8)}), h.now)
+	}
+	return strconv.Itoa(h.ids)
 }
 
 func (h *harness) printf(format string, args ...any) { fmt.Fprintf(&h.out, format+"\n", args...) }
@@ -195,6 +215,8 @@ func (h *harness) run(t *testing.T, d *datadriven.TestData) {
 		h.cfg.OffsetsRetention = a.duration("retention", h.cfg.OffsetsRetention.String())
 		h.cfg.OffsetMetadataMax = a.num("metadata-max", h.cfg.OffsetMetadataMax)
 		h.restart()
+	case "quiet":
+		h.isQuiet = true
 	case "restart":
 		h.held = nil
 		h.restart()
@@ -279,7 +301,7 @@ func (h *harness) join(a args) {
 	for _, p := range strings.Split(a.str("protocols", "range:t"), ",") {
 		name, topics, _ := strings.Cut(p, ":")
 		if name != "" {
-			r.Protocols = append(r.Protocols, Protocol{Name: name, Metadata: subscriptionTo(topics)})
+			r.Protocols = append(r.Protocols, Protocol{Name: name, Metadata: withOwned(subscriptionTo(topics), a.str("owned", ""))})
 		}
 	}
 	h.step(func(step *coordinator.Step) {
@@ -313,6 +335,30 @@ func subscriptionTo(topics string) []byte {
 	return m.AppendTo(nil)
 }
 
+// withOwned adds owned partitions, such as "t-0,t-1", to a subscription.
+func withOwned(subscription []byte, owned string) []byte {
+	var m kmsg.ConsumerMemberMetadata
+	if owned == "" || m.ReadFrom(subscription) != nil {
+		return subscription
+	}
+	for _, t := range parseTopics(owned) {
+		m.OwnedPartitions = append(m.OwnedPartitions, kmsg.ConsumerMemberMetadataOwnedPartition{Topic: t.Topic, Partitions: t.Partitions})
+	}
+	return m.AppendTo(nil)
+}
+
+// assignmentOf encodes partitions, such as "t-0,t-1", as a consumer's assignment. It leaves any other text as it is.
+func assignmentOf(text string) []byte {
+	if !strings.Contains(text, "-") {
+		return []byte(text)
+	}
+	var a kmsg.ConsumerMemberAssignment
+	for _, t := range parseTopics(text) {
+		a.Topics = append(a.Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: t.Topic, Partitions: t.Partitions})
+	}
+	return a.AppendTo(nil)
+}
+
 func (h *harness) sync(a args) {
 	as := a.str("as", "sync")
 	r := &SyncRequest{
@@ -322,7 +368,7 @@ func (h *harness) sync(a args) {
 	}
 	for _, line := range strings.Fields(a.d.Input) {
 		id, assignment, _ := strings.Cut(line, "=")
-		r.Assignments[id] = []byte(assignment)
+		r.Assignments[id] = assignmentOf(assignment)
 	}
 	h.step(func(step *coordinator.Step) {
 		h.shard.Sync(step, r, func(resp *SyncResponse) {
@@ -465,6 +511,7 @@ var errNameOf = map[error]string{
 	ErrUnstableOffsetCommit:       "UNSTABLE_OFFSET_COMMIT",
 	ErrOffsetMetadataTooLarge:     "OFFSET_METADATA_TOO_LARGE",
 	ErrCoordinatorNotAvailable:    "COORDINATOR_NOT_AVAILABLE",
+	coordinator.ErrLoading:        "COORDINATOR_LOAD_IN_PROGRESS",
 	coordinator.ErrNotCoordinator: "NOT_COORDINATOR",
 }
 

@@ -215,8 +215,7 @@ func (s *Shard) dropGroup(g *group) {
 	s.forget(g)
 }
 
-// validateMember returns the member that a request names. It returns ErrFencedInstanceID if the instance ID now belongs
-// to another member ID.
+// validateMember returns the member that a request names. An instance ID must belong to that member.
 func (g *group) validateMember(memberID string, instanceID *string) (*member, error) {
 	m := g.byID[memberID]
 	if instanceID == nil {
@@ -229,7 +228,7 @@ func (g *group) validateMember(memberID string, instanceID *string) (*member, er
 	case owner == nil:
 		return nil, ErrUnknownMemberID
 	case owner != m:
-		return nil, ErrFencedInstanceID
+		return nil, errOtherMemberID(memberID, owner.id)
 	}
 	return m, nil
 }

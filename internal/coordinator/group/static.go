@@ -1,6 +1,11 @@
 package group
 
-import "github.com/gregor-kafka/gregor/internal/coordinator"
+import (
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
+)
 
 // replaceStatic assigns a new member ID to a static member that rejoined without one. If no rebalance is needed, the
 // new ID is written to the log before the member receives it.
@@ -14,7 +19,7 @@ func (s *Shard) replaceStatic(step *coordinator.Step, g *group, m *member, id st
 	m.update(r)
 	m.isNew = false
 	s.refreshSession(step, g, m)
-	if g.state != Stable || g.selectProtocol() != g.protocol {
+	if !s.keepsAssignment(g, m, &before) {
 		m.join = reply
 		s.rebalanceOrCompleteJoin(step, g, rebalanceReason(id, "rejoined as a static member", r.Reason))
 		return
@@ -38,13 +43,30 @@ func (s *Shard) replaceStatic(step *coordinator.Step, g *group, m *member, id st
 	})
 }
 
+// keepsAssignment reports whether a static member m, which was before until it restarted, can continue without a rebalance.
+func (s *Shard) keepsAssignment(g *group, m, before *member) bool {
+	if g.state != Stable || g.selectProtocol() != g.protocol {
+		return false
+	}
+	if !g.isConsumer() {
+		return true
+	}
+	oldTopics, _ := subscription(before.metadata(g.protocol))
+	newTopics, _ := subscription(m.metadata(g.protocol))
+	hasResubscribed := !slices.Equal(consumer.TopicSet(oldTopics), consumer.TopicSet(newTopics))
+	// The old process may have owed a rebalance: the second round of a cooperative one, or one for new partitions.
+	return !hasResubscribed && !g.hasUnassigned(s.o.Metadata())
+}
+
 // revertStatic restores a static member whose new ID could not be written.
 func (s *Shard) revertStatic(step *coordinator.Step, g *group, m *member, before member) {
 	s.timers.Cancel(timerKey{timerSession, g.id, m.id})
 	g.rename(m, before.id)
 	m.clientID, m.clientHost = before.clientID, before.clientHost
 	m.sessionTimeout, m.rebalanceTimeout = before.sessionTimeout, before.rebalanceTimeout
-	m.protocols = before.protocols
+	if g.state == Stable { // otherwise a member may have joined that shares only a new protocol with m
+		m.protocols, m.mayLackProtocols = before.protocols, before.mayLackProtocols
+	}
 	s.refreshSession(step, g, m)
 }
 

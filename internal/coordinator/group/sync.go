@@ -51,6 +51,11 @@ func (classicGroup) sync(s *Shard, step *coordinator.Step, g *group, r *SyncRequ
 	if g.state == Stable {
 		s.refreshSession(step, g, m)
 		reply(g.syncResponse(m))
+		// A static leader that has restarted watches only for the partitions that are added after its join.
+		if m.id == g.leader && g.hasUnassigned(s.o.Metadata()) {
+			s.prepareRebalance(step, g, "a subscribed partition is assigned to no member")
+			s.recount(g)
+		}
 		return
 	}
 	m.respondToSync(&SyncResponse{Err: ErrRebalanceInProgress}) // fails an earlier request that the client has abandoned
@@ -76,10 +81,10 @@ func (g *group) checkSync(r *SyncRequest) error {
 	switch {
 	case r.Generation != g.generation:
 		return ErrIllegalGeneration
+	case g.state == PreparingRebalance: // first, because a member that joined before a downgrade names its own protocol
+		return ErrRebalanceInProgress
 	case !r.expects(g.protocolType, g.protocol):
 		return ErrInconsistentGroupProtocol
-	case g.state == PreparingRebalance:
-		return ErrRebalanceInProgress
 	case g.state == Empty:
 		return ErrUnknownMemberID
 	}
@@ -116,10 +121,10 @@ func (s *Shard) assign(step *coordinator.Step, g *group, assignments map[string]
 	})
 }
 
-// failSync fails all waiting SyncGroup requests with err, and clears the assignments of the previous generation.
+// failSync fails all waiting SyncGroup requests with err. The members keep their assignments, because cooperative ones
+// still read those partitions.
 func (s *Shard) failSync(step *coordinator.Step, g *group, err error) {
 	for _, m := range g.members {
-		m.assignment = []byte{}
 		if m.sync != nil {
 			m.respondToSync(&SyncResponse{Err: err})
 			s.refreshSession(step, g, m)

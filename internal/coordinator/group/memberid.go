@@ -1,0 +1,37 @@
+package group
+
+import (
+	"encoding/binary"
+	"fmt"
+	"io"
+	"regexp"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/support/uuid"
+)
+
+// newID returns a UUID of version 7, which starts with the time, in the notation of Kafka's member IDs.
+func newID(random io.Reader, now time.Time) string {
+	u := uuid.From(random)
+	binary.BigEndian.PutUint64(u[:], uint64(now.UnixMilli())<<16|0x7000|uint64(u[7]))
+	return fmt.Sprintf("%x-%x-%x-%x-%x", u[:4], u[4:6], u[6:8], u[8:10], u[10:])
+}
+
+// newMemberID generates a member ID that starts with name, which is the client ID or the instance ID.
+func (s *Shard) newMemberID(name string) string { return fmt.Sprintf("%.1000s-%s", name, s.newID()) }
+
+// idTime matches the result of newID at the end of a member ID, and captures its time, which sorts as text.
+var idTime = regexp.MustCompile(`([0-9a-f]{8}-[0-9a-f]{4})-7[0-9a-f]{3}-[0-9a-f]{4}-[0-9a-f]{12}$`)
+
+// errOtherMemberID returns the error for a static classic member whose instance ID belongs to the member ID owner.
+//
+// The sender has usually been replaced, and must stop. But a member that restarts during a rebalance gets its ID before
+// that is written, so the next coordinator may load the predecessor. The later ID then only has to join again.
+func errOtherMemberID(sender, owner string) error {
+	senderTime := idTime.FindStringSubmatch(sender)
+	ownerTime := idTime.FindStringSubmatch(owner)
+	if senderTime != nil && ownerTime != nil && senderTime[1] > ownerTime[1] {
+		return ErrUnknownMemberID
+	}
+	return ErrFencedInstanceID
+}
