@@ -39,9 +39,16 @@ begin_live() {
   "$GREGOR" topics create live -p 4 -b "$BROKER" && join_live a consumer && join_live b classic && all_read 1
 }
 
+roll_protocol() {
+  rm -rf "$WORK/rolling" && python3 -m pip install -q --no-compile --target "$WORK/rolling/python" confluent-kafka==2.16.2 &&
+    PYTHONPATH=$WORK/rolling/python python3 groups/rolling.py "$BROKER" "$WORK/rolling" \
+      java -Xmx128m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 "${LOG4J[@]}" -cp "$JARS/*"
+}
+
 POLL=0.5
 check "kafka and gregor start" both_up
 counted "$WORK/differential" -seeds 60 -only groups,transactions,api-versions "127.0.0.1:$REAL_PORT" "$BROKER"
+check "Java and librdkafka consumers change the protocol one by one, and back" roll_protocol
 stop "$GREGOR_PID"
 check "kafka-dump-log decodes gregor's records of groups" decodes "$WORK/groups-gregor" __consumer_offsets offsets
 check "and those of transactions" decodes "$WORK/groups-gregor" __transaction_state transaction-log

@@ -31,6 +31,8 @@ type actor struct {
 	previous int32
 	owned    []int32
 	joining  <-chan kmsg.Response
+
+	offer, pendingOffer string // the topics and the protocol of its last successful join, and of its latest one
 }
 
 func groups(s *target) func() string {
@@ -71,6 +73,9 @@ func (g *groupScenario) describe() string {
 	}
 	c := call[*kmsg.DescribeGroupsResponse](g.target, 6, &kmsg.DescribeGroupsRequest{Groups: []string{g.name}}).Groups[0]
 	for _, m := range c.Members {
+		if c.State != "Stable" {
+			m.MemberAssignment = nil // KAFKA-21648
+		}
 		record(m.MemberID, m.InstanceID, assigned(m.MemberAssignment))
 	}
 	d := call[*kmsg.ConsumerGroupDescribeResponse](g.target, 1, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{g.name}}).Groups[0]
@@ -143,7 +148,12 @@ func (g *groupScenario) beat(a *actor) string {
 		req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{{TopicID: g.topicID, Partitions: owned}}[:min(1, len(owned))]
 	}
 	resp := call[*kmsg.ConsumerGroupHeartbeatResponse](g.target, 1, req)
-	g.intentional = resp.ErrorCode == kerr.UnreleasedInstanceID.Code && req.MemberID == a.id // gregor lets a static member repeat its join
+	repeatsJoin := resp.ErrorCode == kerr.UnreleasedInstanceID.Code && req.MemberID == a.id // gregor lets a static member do that
+	upgrades := resp.ErrorCode == 0 && g.classic && len(g.present) > 0                      // gregor keeps what members report, and always rebalances
+	g.intentional = repeatsJoin || upgrades
+	if resp.ErrorCode == kerr.GroupIDNotFound.Code && req.MemberEpoch > 0 {
+		resp.ErrorCode = kerr.UnknownMemberID.Code // gregor lets the client join again
+	}
 	a.handleHeartbeat(resp)
 	return fmt.Sprintf("beat %s as=%d sends=%s%v topics=%d: %s %d %t %v", text, req.MemberEpoch, sends, owned, len(req.SubscribedTopicNames),
 		nameOf(resp.ErrorCode), resp.MemberEpoch, resp.Assignment != nil, a.owned)
@@ -191,7 +201,11 @@ func (g *groupScenario) join(a *actor) string {
 		Protocols:    []kmsg.JoinGroupRequestProtocol{{Name: mostly(g.target, "range", "range", "other"), Metadata: sub.AppendTo(nil)}},
 	}
 	creates := g.state == "Dead" && g.classic
-	g.intentional = creates && (req.ProtocolType == "" || id != "") || a.instance != nil && g.modern == a.name || g.isDeserted()
+	downgrades := a.instance != nil && g.modern == a.name
+	offer := fmt.Sprint(sub.Topics, req.Protocols[0].Name)
+	restartsChanged := a.instance != nil && id == "" && g.classic && g.present[a.name] && offer != a.offer
+	g.intentional = creates && (req.ProtocolType == "" || id != "") || downgrades || restartsChanged || g.isDeserted()
+	a.pendingOffer = offer
 	a.joining = g.send(a, 9, req)
 	for began := time.Now(); (len(a.joining) == 0 || creates) && time.Since(began) < g.patience; { // Kafka responds before the group exists
 		time.Sleep(time.Millisecond)
@@ -217,9 +231,12 @@ func (g *groupScenario) joined(a *actor) string {
 	}
 	resp := (<-a.joining).(*kmsg.JoinGroupResponse)
 	a.joining = nil
+	if resp.ErrorCode == kerr.CoordinatorLoadInProgress.Code && !g.classic {
+		resp.ErrorCode = kerr.InconsistentGroupProtocol.Code // gregor returns it once the converted members have rejoined
+	}
 	switch {
 	case resp.ErrorCode == 0:
-		a.id = resp.MemberID
+		a.id, a.offer = resp.MemberID, a.pendingOffer
 		a.enter(resp.Generation)
 	case resp.ErrorCode == kerr.MemberIDRequired.Code && g.classic:
 		a.id = resp.MemberID
@@ -236,11 +253,17 @@ func (g *groupScenario) sync(a *actor) (text string) {
 	if g.state != "CompletingRebalance" {
 		req := &kmsg.SyncGroupRequest{Group: g.name, ProtocolType: new("consumer"), Protocol: new("range")}
 		req.MemberID, req.InstanceID, req.Generation, text = g.identity(a)
-		return "sync " + text + a.synced(call[kmsg.Response](g.target, 5, req))
+		resp := call[*kmsg.SyncGroupResponse](g.target, 5, req)
+		g.intentional = resp.ErrorCode == kerr.InconsistentGroupProtocol.Code && g.state != "Stable" // gregor asks the member to rejoin
+		return "sync " + text + a.synced(resp)
 	}
+	members := slices.DeleteFunc(slices.Clone(g.actors), func(o *actor) bool { return !g.present[o.name] })
 	var all []kmsg.SyncGroupRequestGroupAssignment
-	for i, o := range g.actors {
-		own := kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: g.name, Partitions: []int32{int32(i)}}}}
+	for i, o := range members {
+		own := kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: g.name}}}
+		for p := i; p < partitions; p += len(members) {
+			own.Topics[0].Partitions = append(own.Topics[0].Partitions, int32(p))
+		}
 		all = append(all, kmsg.SyncGroupRequestGroupAssignment{MemberID: o.id, MemberAssignment: own.AppendTo(nil)})
 	}
 	var responses []<-chan kmsg.Response

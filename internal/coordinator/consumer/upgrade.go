@@ -49,7 +49,8 @@ func (c *Change) AddClassicMembers(generation int32, members []ClassicMember) {
 }
 
 // MayLackProtocols reports whether a classic member may support more protocols than the group knows. The record of a
-// classic group has only the selected one, and a converted member stays behind the target until it has rejoined.
+// classic group has only the selected one, which a converted member keeps until it has rejoined.
 func (g *Group) MayLackProtocols(m *Member) bool {
-	return m.Classic != nil && len(m.Classic.Protocols) == 1 && m.Epoch < g.TargetEpoch
+	isAsConverted := m.Epoch == m.PreviousEpoch && m.Epoch < g.TargetEpoch
+	return m.Classic != nil && len(m.Classic.Protocols) == 1 && isAsConverted
 }

@@ -79,11 +79,11 @@ func newConsumerModel(t *rapid.T) *consumerModel {
 	c.hasRealIDs = true
 	c.restart()
 	c.grow("t", 4)
-	cooperative, eager := []string{cooperativeProtocol}, []string{"range"}
+	cooperative, eager := []string{cooperativeSticky}, []string{"range"}
 	c.protocolLists = rapid.SampledFrom([][][]string{
 		{cooperative},
-		{cooperative, {"range", cooperativeProtocol}, {cooperativeProtocol, "range"}},
-		{eager, {"range", cooperativeProtocol}, {cooperativeProtocol, "range"}},
+		{cooperative, {"range", cooperativeSticky}, {cooperativeSticky, "range"}},
+		{eager, {"range", cooperativeSticky}, {cooperativeSticky, "range"}},
 	}).Draw(t, "protocol lists")
 	for i := range rapid.IntRange(2, 4).Draw(t, "size") {
 		r := &modelInstance{}

@@ -18,6 +18,9 @@ const (
 	embeddedSizeMax    = 1 << 20 // the decoded form can be forty times as large
 )
 
+// cooperativeSticky is the protocol of the cooperative assignor that comes with each client library.
+const cooperativeSticky = "cooperative-sticky"
+
 func parseEmbedded(what string, b []byte, read func([]byte) error) error {
 	if len(b) > embeddedSizeMax || read(b) != nil {
 		return fmt.Errorf("cannot decode its %s (%d bytes)", what, len(b))

@@ -33,8 +33,9 @@
 //
 // A classic group has one record, with key type 2 and value version 3. It is written only when the group is created,
 // when the leader has synced, when a static member rejoins with a new member ID, and when the last member has left. A
-// group is therefore loaded either as Stable, with the members of its last completed rebalance, or as Empty. Loaded
-// members start a new session.
+// group is therefore loaded either as Stable, with the members of its last completed rebalance, or as Empty. The
+// exception is a downgraded group, whose record has no leader: it is loaded as PreparingRebalance. Loaded members start
+// a new session.
 //
 // Each committed offset has one record, with key type 1 and value version 4. The value version is 1 if the client set a
 // retention time (OffsetCommit versions 2 to 4).
@@ -53,7 +54,7 @@
 //   - The coordinator generates the ID of a dynamic member from the client ID, a dash and a UUID. From JoinGroup
 //     version 4 on, the client must rejoin with that ID before it becomes a member.
 //   - A static member is identified by its instance ID. If it rejoins without a member ID, it gets a new one and keeps
-//     its assignment. The old member ID is fenced.
+//     its assignment, unless a rebalance is owed (static.go). The old member ID is fenced.
 //   - A session expires if no Heartbeat, JoinGroup, SyncGroup or OffsetCommit arrives within the session timeout. A
 //     member with a waiting request does not expire, except that a new member waits at most five minutes for its first
 //     generation.

@@ -59,7 +59,8 @@ func (m *member) upgraded(protocol string, img *metadata.Image) (consumer.Classi
 		return consumer.ClassicMember{}, err
 	}
 	assigned, userData, err := parseAssignment(m.assignment, img)
-	if userData {
+	// librdkafka's sticky assignor returns each member's own user data, which no member reads.
+	if userData && protocol != cooperativeSticky {
 		err = errors.New("its assignment contains user data from a custom client-side assignor")
 	}
 	return consumer.ClassicMember{ID: m.id, Assigned: assigned, Reported: ownedBy(&sub, img), Metadata: &consumer.Metadata{

@@ -19,7 +19,6 @@ import (
 // This file has the clients of TestConsumerModel. They follow their protocol as Java's consumer does.
 
 const (
-	cooperativeProtocol   = "cooperative-sticky"
 	modelSessionTimeout   = 45 * time.Second
 	modelRebalanceTimeout = 20 * time.Second
 )
@@ -69,7 +68,7 @@ type modelClient struct {
 func (r *modelClient) isClassic() bool { return len(r.protocols) > 0 }
 
 func (r *modelClient) isCooperative() bool {
-	return slices.Equal(r.protocols, []string{cooperativeProtocol})
+	return slices.Equal(r.protocols, []string{cooperativeSticky})
 }
 
 func (r *modelClient) subscribes(topic string) bool {

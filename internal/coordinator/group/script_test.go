@@ -347,12 +347,14 @@ func withOwned(subscription []byte, owned string) []byte {
 	return m.AppendTo(nil)
 }
 
-// assignmentOf encodes partitions, such as "t-0,t-1", as a consumer's assignment. It leaves any other text as it is.
+// assignmentOf encodes partitions, such as "t-0,t-1" or "t-0+user data", as a consumer's assignment. It leaves any other
+// text as it is.
 func assignmentOf(text string) []byte {
 	if !strings.Contains(text, "-") {
 		return []byte(text)
 	}
-	var a kmsg.ConsumerMemberAssignment
+	text, userData, _ := strings.Cut(text, "+")
+	a := kmsg.ConsumerMemberAssignment{UserData: []byte(userData)}
 	for _, t := range parseTopics(text) {
 		a.Topics = append(a.Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: t.Topic, Partitions: t.Partitions})
 	}

@@ -10,11 +10,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/coordinator/group"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 )
 
 // uncoded lists the errors of the lower layers that have no row in the table, each with the reason.
 var uncoded = map[string]string{
-	"coordinator.ErrBatchTooLarge":  "UNKNOWN_SERVER_ERROR: a client can do nothing about it, as in Kafka",
+	"coordinator.ErrBatchTooLarge":  "UNKNOWN_SERVER_ERROR, as in Kafka, except in an offset commit",
 	"coordinator.ErrUncertain":      "always joined with its cause, which has a code",
 	"coordinator.ErrIncomplete":     "only becomes the status of a transaction in an inquiry",
 	"group.ErrOtherType":            "only appears in the status of a mirror",
@@ -95,5 +98,17 @@ func TestKindsHaveCodes(t *testing.T) {
 		if k := kerr.TypedErrorForCode(got); got <= 0 || k.Message != kind[1] {
 			t.Errorf("%s has code %d", kind[1], got)
 		}
+	}
+}
+
+// An offset commit that does not fit in a batch has its own code, whichever layer finds that out.
+func TestKAFKA21583(t *testing.T) {
+	for _, cause := range []error{coordinator.TooLargeError("t", 1), commitlog.ErrMessageTooLarge, commitlog.ErrRecordListTooLarge} {
+		if got := OfCommit(&group.AppendError{Err: cause}); got != kerr.InvalidCommitOffsetSize.Code {
+			t.Errorf("%v: got code %d", cause, got)
+		}
+	}
+	if got := OfCommit(coordinator.ErrNotCoordinator); got != kerr.NotCoordinator.Code {
+		t.Errorf("another error: got code %d", got)
 	}
 }
