@@ -95,6 +95,9 @@ func (r *Receiver) subscriptionOf(c *Client) Subscription {
 
 // Subscribe serves GetTelemetrySubscriptions. The broker keeps no state for a client that is asked for no metrics.
 func (r *Receiver) Subscribe(c Client) (Subscription, error) {
+	if isReserved(c.Instance) {
+		return Subscription{}, ErrInstance
+	}
 	s, now := r.subscriptionOf(&c), r.now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -108,6 +111,9 @@ func (r *Receiver) Subscribe(c Client) (Subscription, error) {
 	in.lastRequest, in.lastPush, in.mustSubscribe = now, time.Time{}, false // clients send the first push after a random delay
 	return s, nil
 }
+
+// isReserved reports whether Kafka reserves an ID, so that no client instance may have it.
+func isReserved(id uuid.UUID) bool { return id.IsZero() || id == uuid.UUID{15: 1} }
 
 // A Push is the content of a PushTelemetry request.
 type Push struct {
@@ -144,7 +150,7 @@ func (r *Receiver) Push(ctx context.Context, c Client, p Push) error {
 
 // admit checks a push in Kafka's order. It returns the instance if the push's metrics are wanted.
 func (r *Receiver) admit(c *Client, s *Subscription, p *Push) (*instance, error) {
-	if c.Instance.IsZero() || c.Instance == (uuid.UUID{15: 1}) {
+	if isReserved(c.Instance) {
 		return nil, ErrInstance
 	}
 	now := r.now()
@@ -158,9 +164,7 @@ func (r *Receiver) admit(c *Client, s *Subscription, p *Push) (*instance, error)
 		if in.terminated {
 			return nil, ErrInstance
 		}
-		if in.terminated = p.Terminating; in.terminated {
-			in.expires = now.Add(r.limits.Retention)
-		} else if in.tooEarly(in.lastPush, now) {
+		if !p.Terminating && in.tooEarly(in.lastPush, now) {
 			return nil, ErrTooEarly
 		}
 		in.lastRequest, in.lastPush = now, now
@@ -177,8 +181,15 @@ func (r *Receiver) admit(c *Client, s *Subscription, p *Push) (*instance, error)
 		return nil, err
 	}
 	in.mustSubscribe = err != nil
-	if err != nil || !r.mu.hasRoomFor(in) {
+	if err != nil {
 		return nil, err
+	}
+	if p.Terminating { // only after the checks, because the client may repeat a rejected push (KAFKA-20898)
+		in.terminated = true
+		in.expires = now.Add(r.limits.Retention)
+	}
+	if !r.mu.hasRoomFor(in) {
+		return nil, nil
 	}
 	return in, nil
 }

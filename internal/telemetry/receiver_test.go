@@ -160,6 +160,34 @@ func TestRequestRules(t *testing.T) {
 	}
 }
 
+// A client whose last push was rejected may send it again. Only a push that is admitted ends the instance.
+func TestKAFKA20898(t *testing.T) {
+	for _, rejected := range []Push{{SubscriptionID: 1}, {Compression: 5}, {Metrics: make([]byte, 1<<16+1)}} {
+		f, c := newFixture(t, nil), client(1)
+		rejected.Terminating = true
+		if err := f.send(c, rejected); err == nil {
+			t.Fatal("an invalid push was accepted")
+		}
+		if err := f.send(c, Push{Terminating: true}); err != nil {
+			t.Errorf("the second attempt: %v", err)
+		}
+		if err := f.send(c, Push{Terminating: true}); !errors.Is(err, ErrInstance) {
+			t.Errorf("a push after the last one: got %v, want %v", err, ErrInstance)
+		}
+	}
+}
+
+// A client does not get a subscription under an instance ID with which it cannot push.
+func TestReservedInstanceID(t *testing.T) {
+	f, c := newFixture(t, nil), Client{Instance: uuid.UUID{15: 1}}
+	if _, err := f.Subscribe(c); !errors.Is(err, ErrInstance) {
+		t.Errorf("Subscribe: got %v, want %v", err, ErrInstance)
+	}
+	if err := f.send(c, Push{}); !errors.Is(err, ErrInstance) {
+		t.Errorf("Push: got %v, want %v", err, ErrInstance)
+	}
+}
+
 func compressed(t testing.TB, codec kgo.CompressionCodec, data []byte) Push {
 	compressor, err := kgo.DefaultCompressor(codec)
 	if err != nil {
@@ -215,6 +243,8 @@ func TestMatching(t *testing.T) {
 	f("[] 5m0s", "a;100;client_id=orders-1,client_source_port=1")
 	f("[a] 100ms", "a;100;client_source_address=0:0:0:0:0:0:0:1,client_source_port=4000,client_instance_id="+c.Instance.String())
 	f("[] 5m0s", "a;100;client_id=(?!x).*")
+	c.ID = "team=billing"
+	f("[a] 100ms", "a;100;client_id=team=billing")
 }
 
 // No pair of pushes makes the page unparsable, repeats a series or exceeds the limit; see fixture.page.
