@@ -38,11 +38,11 @@ func ValidateClientMetrics(overrides map[string]string) error {
 }
 
 // checkMatches checks the list of property=pattern that selects the clients of a subscription. Neither part may be
-// empty or contain another "=".
+// empty. The pattern is everything after the first "=" (KAFKA-21041).
 func checkMatches(list string) error {
 	for _, item := range SplitList(list) {
 		property, pattern, _ := strings.Cut(item, "=")
-		if pattern == "" || strings.Contains(pattern, "=") || !isClientProperty(strings.TrimSpace(property)) || !mayBeJavaPattern(strings.TrimSpace(pattern)) {
+		if pattern == "" || !isClientProperty(strings.TrimSpace(property)) || !mayBeJavaPattern(strings.TrimSpace(pattern)) {
 			return &ValueError{Key: "match", Value: list, Want: "a list of property=pattern with client_id, client_instance_id, " +
 				"client_software_name, client_software_version, client_source_address or client_source_port"}
 		}

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The expected errors follow Kafka 4.4: a *SubscriptionError where it returns INVALID_REQUEST, and a *ValueError where
+// The expected errors follow Kafka: a *SubscriptionError where it returns INVALID_REQUEST, and a *ValueError where
 // it returns INVALID_CONFIG.
 func TestValidateClientMetrics(t *testing.T) {
 	f := func(want error, key, value string) {
@@ -30,12 +30,12 @@ func TestValidateClientMetrics(t *testing.T) {
 
 	for _, match := range []string{
 		"", "client_id=kcl.*,client_software_name=franz-go", " client_source_port = 9[0-9]+ ,client_instance_id=a",
-		"client_source_address=127\\..*", "client_software_version=(?!3).*", "client_id=a++",
+		"client_source_address=127\\..*", "client_software_version=(?!3).*", "client_id=a++", "client_id=team=billing",
 	} {
 		f(nil, "match", match)
 	}
 	for _, match := range []string{
-		"client_id", "client_id=", "=a", "rack=a", "client_id=a=b", "client_id=a,", "client_id=(", "client_id=)", "client_id=[a", "client_id=*", "client_id=\\",
+		"client_id", "client_id=", "=a", "rack=a", "client_id=a,", "client_id=(", "client_id=)", "client_id=[a", "client_id=*", "client_id=\\",
 	} {
 		f(config, "match", match)
 	}
