@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/support/human"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // ShareDelivery holds the settings with which a partition leader delivers records to one share group.
@@ -69,8 +70,13 @@ func validateShareGroup(overrides map[string]string) error {
 	if _, ok := parseOffsetReset(trim(overrides[reset])); !ok {
 		return &ValueError{Key: reset, Value: overrides[reset], Want: "an ISO 8601 duration that is not negative, such as by_duration:PT1H"}
 	}
-	if strings.HasPrefix(trim(overrides[deadLetters]), "__") {
-		return &ValueError{Key: deadLetters, Value: overrides[deadLetters], Want: "a topic name that does not start with __"}
+	name := trim(overrides[deadLetters])
+	isReserved := strings.HasPrefix(name, "__")
+	isIllegal := name != "" && topic.ValidateName(name) != nil // the dead letters would wait forever for such a topic
+	if isReserved || isIllegal {
+		want := fmt.Sprintf("a topic name that does not start with __, of at most %d letters, digits, '.', '_' and '-'",
+			topic.NameLengthMax)
+		return &ValueError{Key: deadLetters, Value: overrides[deadLetters], Want: want}
 	}
 	return nil
 }

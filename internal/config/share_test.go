@@ -30,3 +30,20 @@ func TestShareDelivery(t *testing.T) {
 		}
 	}
 }
+
+func TestDeadLetterTopicHasALegalName(t *testing.T) {
+	b := mustParse(t, "")
+	f := func(name string, want bool) {
+		t.Helper()
+		err := b.ValidateGroup(map[string]string{"errors.deadletterqueue.topic.name": name})
+		if accepted := err == nil; accepted != want {
+			t.Errorf("%q: got %v, want accepted: %v", name, err, want)
+		}
+	}
+	f("", true) // the group has no dead letter topic
+	f(" dlq.jobs ", true)
+	f(strings.Repeat("a", 249), true)
+	f(strings.Repeat("a", 250), false)
+	f("dlq.failed jobs", false)
+	f("..", false)
+}
