@@ -43,11 +43,12 @@ func TestUnhealthyPartitions(t *testing.T) {
 	withCluster(t, 3, "", func(f *fixture) {
 		f.Succeeds(topics.Main, "@ --create --topic a --replica-assignment 1:2,2:3 --config min.insync.replicas=2")
 		f.Succeeds(topics.Main, "@ --create --topic b --replica-assignment 3")
+		f.Succeeds(topics.Main, "@ --create --topic c --replica-assignment 1 --config min.insync.replicas=2")
 		f.Cluster.Node(3).Stop()
 		time.Sleep(10 * time.Second)
 		reports := func(option string, want ...string) {
 			f.Helper()
-			got := f.Succeeds(topics.Main, "@ --describe --topic a,b "+option)
+			got := f.Succeeds(topics.Main, "@ --describe --topic a,b,c "+option)
 			for _, line := range want {
 				if !strings.Contains(got, line) || strings.Count(got, "\n") != len(want) {
 					f.Errorf("%s: got\n%swant %q", option, got, want)
@@ -57,6 +58,6 @@ func TestUnhealthyPartitions(t *testing.T) {
 		const healthy, shrunk, offline = "a\tPartition: 0\t", "a\tPartition: 1\tLeader: 2\tReplicas: 2,3\tIsr: 2\t", "b\tPartition: 0\tLeader: none"
 		reports("--unavailable-partitions", offline)
 		reports("--under-min-isr-partitions", shrunk, offline)
-		reports("--at-min-isr-partitions", healthy)
+		reports("--at-min-isr-partitions", healthy, "c\tPartition: 0\t") // its only replica is enough (KAFKA-21377)
 	})
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/jopt"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 type description struct {
@@ -227,6 +228,15 @@ func (p *partition) replicationFactor() int {
 	return len(p.replicas)
 }
 
+// requiredISR returns how many in-sync replicas the partition needs for writes with acks=all (KAFKA-21377).
+func (p *partition) requiredISR(minISR int) int {
+	var adding []int32
+	if p.reassignment != nil {
+		adding = p.reassignment.AddingReplicas
+	}
+	return topic.RequiredISR(minISR, p.replicas, adding)
+}
+
 func (c *command) print(t *description) {
 	everything := jopt.Present(c.underReplicated, c.unavailable, c.underMinISR, c.atMinISR) == 0
 	if everything && len(t.partitions) > 0 && (!c.withOverrides.Has() || len(t.overrides) > 0) {
@@ -241,11 +251,12 @@ func (c *command) print(t *description) {
 		return
 	}
 	for _, p := range t.partitions {
+		required := p.requiredISR(t.minISR)
 		if everything ||
 			c.underReplicated.Has() && len(p.isr) < p.replicationFactor() ||
 			c.unavailable.Has() && p.leader < 0 ||
-			c.underMinISR.Has() && (p.leader < 0 || len(p.isr) < t.minISR) ||
-			c.atMinISR.Has() && len(p.isr) == t.minISR {
+			c.underMinISR.Has() && (p.leader < 0 || len(p.isr) < required) ||
+			c.atMinISR.Has() && len(p.isr) == required {
 			c.printPartition(t.name, &p)
 		}
 	}

@@ -46,8 +46,8 @@ func newOptions() *options {
 
 		underReplicated: p.Flag("under-replicated-partitions", "Describe only partitions with a replica outside the ISR."),
 		unavailable:     p.Flag("unavailable-partitions", "Describe only partitions without a leader."),
-		underMinISR:     p.Flag("under-min-isr-partitions", "Describe only partitions whose ISR is smaller than min.insync.replicas."),
-		atMinISR:        p.Flag("at-min-isr-partitions", "Describe only partitions whose ISR has exactly min.insync.replicas."),
+		underMinISR:     p.Flag("under-min-isr-partitions", "Describe only partitions with too few in-sync replicas for acks=all."),
+		atMinISR:        p.Flag("at-min-isr-partitions", "Describe only partitions with just enough in-sync replicas for acks=all."),
 		withOverrides:   p.Flag("topics-with-overrides", "Describe only topics with settings that are not defaults, without their partitions."),
 
 		ifExists:        p.Flag("if-exists", "Succeed if no topic matches."),
