@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -81,9 +80,7 @@ func planAddACLs(r *request, in changeInput, _ any) (*changePlan, error) {
 		return nil, err
 	}
 	b := list[0]
-	_, badAddress := netip.ParseAddr(b.Host)
-	_, badBlock := netip.ParsePrefix(b.Host)
-	if b.Host != acl.Wildcard && badAddress != nil && badBlock != nil {
+	if !acl.CanMatch(b.Host) {
 		return nil, fieldErrorf("host", "%.100q would match no client: want an IP address, a CIDR block or *", b.Host)
 	}
 	changes, err := r.client.PreviewAddACLs(r.ctx, list)

@@ -13,7 +13,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"net/netip"
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/support/security"
@@ -156,7 +155,7 @@ func (b Binding) String() string {
 // Check returns an error if the binding cannot be created. The messages follow Kafka's.
 func (b *Binding) Check() error {
 	var why string
-	switch _, badBlock := netip.ParsePrefix(b.Host); {
+	switch {
 	case b.Type == Cluster && b.Name != ClusterName:
 		why = "The only valid name for the CLUSTER resource is " + ClusterName
 	case b.Name == "":
@@ -175,7 +174,7 @@ func (b *Binding) Check() error {
 		why = fmt.Sprintf("Could not parse principal from `%.200s`: want Type:name", b.Principal)
 	case b.Host == "":
 		why = "Host pattern cannot be null or empty"
-	case b.HasBlock() && badBlock != nil:
+	case b.HasBlock() && !CanMatch(b.Host):
 		why = fmt.Sprintf("Invalid CIDR notation '%.200s': want an address and a prefix length, such as 10.0.0.0/8", b.Host)
 	default:
 		return nil

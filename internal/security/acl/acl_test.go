@@ -25,11 +25,12 @@ import (
 var hosts = map[string][]string{
 	"*": addresses, "10.0.0.1": {"10.0.0.1"}, "10.9.9.9/8": {"10.0.0.1", "10.1.0.1"}, "::ffff:10.1.0.1": {"10.1.0.1"},
 	"0:0:0:0:0:0:0:1": {"::1"}, "fe80::/10": {"fe80::1%eth0"}, "localhost": nil,
+	"010.000.000.001": {"10.0.0.1"}, "010.001.0.0/016": {"10.1.0.1"}, "::ffff:10.01.0.1": {"10.1.0.1"}, "10.0.0.0100": nil,
 }
 
 var (
 	addresses = []string{"10.0.0.1", "10.1.0.1", "::1", "fe80::1%eth0"}
-	names     = []string{"a", "ab", "abc", "b", "*"}
+	names     = []string{"a", "ab", "abc", "b", "*", "*a"}
 )
 
 // naive is the reference model: it applies the rules in the package comment to a plain list of ACLs.

@@ -2,6 +2,7 @@ package acl
 
 import (
 	"net/netip"
+	"regexp"
 	"slices"
 	"sort"
 
@@ -87,13 +88,26 @@ func compile(b Binding, id principalID) rule {
 // blockOf returns the addresses that the host of an ACL matches. For a host name it returns an invalid prefix, which
 // matches nothing.
 func blockOf(host string) netip.Prefix {
-	block, _ := netip.ParsePrefix(host)
-	if a, err := netip.ParseAddr(host); err == nil {
-		block = netip.PrefixFrom(a, a.BitLen())
+	block := parseHost(host)
+	if !block.IsValid() {
+		block = parseHost(leadingZeros.ReplaceAllString(host, "$1$2"))
 	}
 	if block.Addr().Is4In6() {
 		return netip.PrefixFrom(block.Addr().Unmap(), block.Bits()-96)
 	}
+	return block
+}
+
+// leadingZeros matches the zeros before a number. Kafka reads 010.0.0.1 as 10.0.0.1, but netip rejects it, and a DENY
+// that matched no address would let the client in.
+var leadingZeros = regexp.MustCompile(`(^|[.:/])0+(\d)`)
+
+// parseHost parses an address or a CIDR block. For any other text it returns an invalid prefix.
+func parseHost(host string) netip.Prefix {
+	if a, err := netip.ParseAddr(host); err == nil {
+		return netip.PrefixFrom(a, a.BitLen())
+	}
+	block, _ := netip.ParsePrefix(host)
 	return block
 }
 
