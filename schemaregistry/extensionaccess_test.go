@@ -123,7 +123,7 @@ func (r extensionRow) request() kmsg.Request {
 	switch req := req.(type) {
 	case *kmsg.AlterUserSCRAMCredentialsRequest:
 		req.Deletions = nil
-		req.Upsertions = []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{Name: "u", Mechanism: 1, Iterations: 4096, SaltedPassword: []byte{1}}}
+		req.Upsertions = []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{Name: "u", Mechanism: 1, Iterations: 4096, SaltedPassword: make([]byte, 32)}}
 	case *kmsg.DescribeUserSCRAMCredentialsRequest:
 		req.Users = []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: "u"}}
 	}

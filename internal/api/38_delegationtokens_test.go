@@ -118,7 +118,7 @@ func FuzzUsersAndTokens(f *testing.F) {
 		f.Add(uint8(i), uint8(0), apitest.Requests(key, 0, apitest.Subject{})[0].AppendTo(nil))
 	}
 	f.Add(uint8(0), uint8(0), (&kmsg.AlterUserSCRAMCredentialsRequest{
-		Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{Name: "a", Mechanism: 1, Iterations: 4096, SaltedPassword: []byte{1}}},
+		Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{Name: "a", Mechanism: 1, Iterations: 4096, SaltedPassword: make([]byte, 32)}},
 	}).AppendTo(nil))
 	f.Add(uint8(2), uint8(3), (&kmsg.CreateDelegationTokenRequest{Version: 3, OwnerPrincipalName: new("b")}).AppendTo(nil))
 	f.Fuzz(func(t *testing.T, which, version uint8, body []byte) {

@@ -234,7 +234,7 @@ func startWithACLsAndUsers(tb testing.TB, dir string, thousands int) *Broker {
 		createReaders(tb, b, strconv.Itoa(i))
 		users := make([]controller.UserChange, 1000)
 		for j := range users {
-			users[j] = controller.UserChange{Name: fmt.Sprint("user-", 1000*i+j), Mechanism: scram.SHA512, Iterations: 4096, Salt: make([]byte, 24), SaltedPassword: security.Hide("x")}
+			users[j] = controller.UserChange{Name: fmt.Sprint("user-", 1000*i+j), Mechanism: scram.SHA512, Iterations: 4096, Salt: make([]byte, 24), SaltedPassword: security.Hide(strings.Repeat("x", 64))}
 		}
 		if got, err := b.controller.AlterUsers(tb.Context(), users); err != nil || got[0].Err != nil {
 			tb.Fatal(got, err)

@@ -143,10 +143,12 @@ func (c *UserChange) check(img *metadata.Image) error {
 		return reject(UnacceptableCredential, "Too few iterations")
 	case c.Iterations > scram.IterationsMax:
 		return reject(UnacceptableCredential, "Too many iterations")
-	case c.SaltedPassword.Reveal() == "":
-		return reject(UnacceptableCredential, "Salted password must not be empty")
-	case max(len(c.Name), len(c.Salt)) > textMax:
-		return reject(UnacceptableCredential, "Username and salt must not be longer than %d bytes", textMax)
+	case len(c.Name) > textMax:
+		return reject(UnacceptableCredential, "Username must not be longer than %d bytes", textMax)
+	default:
+		if err := c.Mechanism.CheckSalted([]byte(c.SaltedPassword.Reveal()), c.Salt); err != nil {
+			return reject(UnacceptableCredential, "%v", err)
+		}
 	}
 	return nil
 }

@@ -20,6 +20,10 @@ func TestAlterUsers(t *testing.T) {
 	salt, _ := base64.StdEncoding.DecodeString("W22ZaJ0SNY7soEsUEjb6gQ==") // RFC 7677
 	salted, _ := scram.SHA256.Salt(security.Hide("pencil"), salt, 4096)
 	set := func(name string, m scram.Mechanism, iterations int) UserChange {
+		salted := salted
+		if m == scram.SHA512 {
+			salted = make([]byte, 64)
+		}
 		return UserChange{Name: name, Mechanism: m, Iterations: iterations, Salt: salt, SaltedPassword: security.Hide(string(salted))}
 	}
 	remove := func(name string, m scram.Mechanism) UserChange {
@@ -40,7 +44,11 @@ func TestAlterUsers(t *testing.T) {
 	f(slices.Repeat([]Kind{UnacceptableCredential}, 5), 2,
 		set("", 1, 4096), set("a", 1, 4095), set("b", 1, 16385), set(strings.Repeat("c", 1<<15), 1, 4096), UserChange{Name: "d", Mechanism: 1, Iterations: 4096})
 	f([]Kind{UnsupportedSASLMechanism, ResourceNotFound, DuplicateResource}, 2, set("a", 3, 4096), remove("c", 1), set("c", 1, 4096), remove("user", 1), set("user", 1, 4096))
-	f([]Kind{""}, 1, remove("c", 2))
+	ofOtherMechanism, longSalt := set("user", 1, 4096), set("c", 2, 4096)
+	ofOtherMechanism.Mechanism, longSalt.Salt = scram.SHA512, make([]byte, 1025)
+	f([]Kind{UnacceptableCredential, UnacceptableCredential}, 2, ofOtherMechanism, longSalt)
+	f([]Kind{"", ""}, 2, remove("c", 2), set("d", 2, 4096)) // replaces the last user of a mechanism (KAFKA-20774)
+	f([]Kind{""}, 1, remove("d", 2))
 	if got := s.q.Image().Scram(metadata.ScramKey{User: "user", Mechanism: 1}); base64.StdEncoding.EncodeToString(got.StoredKey) != "WG5d8oPm3OtcPnkdi4Uo7BkeZkBFzpcXkuLmtbsT4qY=" {
 		t.Errorf("got %v", got)
 	}

@@ -7,6 +7,7 @@ import (
 	"crypto/pbkdf2"
 	"crypto/sha256"
 	"crypto/sha512"
+	"fmt"
 	"hash"
 	"math/big"
 
@@ -75,6 +76,21 @@ func (m Mechanism) HMAC(key, message []byte) []byte {
 // Salt returns the SaltedPassword of RFC 5802. As in Kafka, the password is not normalized.
 func (m Mechanism) Salt(password security.Secret, salt []byte, iterations int) ([]byte, error) {
 	return pbkdf2.Key(m.newHash, password.Reveal(), salt, iterations, m.newHash().Size())
+}
+
+// saltSizeMax is Kafka's limit. A broker sends the salt to clients that have not authenticated.
+const saltSizeMax = 1024
+
+// CheckSalted returns an error if a salt and a SaltedPassword cannot become a credential. No password would match a
+// SaltedPassword of another size than the hash, so it would only lock its user out.
+func (m Mechanism) CheckSalted(salted, salt []byte) error {
+	switch size := m.newHash().Size(); {
+	case len(salted) != size:
+		return fmt.Errorf("the salted password has %d bytes: want %d for %v", len(salted), size, m)
+	case len(salt) > saltSizeMax:
+		return fmt.Errorf("the salt has %d bytes: want at most %d", len(salt), saltSizeMax)
+	}
+	return nil
 }
 
 // SaltOf derives a salt from a seed, in the format of Kafka's tools: 130 bits in base 36. Real salts and the decoy

@@ -75,6 +75,9 @@ func (m Mechanism) user(values map[string]string) (_ User, err error) {
 	case len(salt) == 0 || len(salted) == 0:
 		err = errors.New("want a password, or salt and saltedpassword")
 	}
+	if err == nil {
+		err = m.CheckSalted(salted, salt)
+	}
 	return User{values["name"], m, m.Credential(salted, salt, iterations)}, err
 }
 

@@ -30,4 +30,5 @@ func TestParseUser(t *testing.T) {
 	f(`SCRAM-SHA-256=[name=a,password=pencil,iterations=4095]`, "iterations")
 	f(`SCRAM-SHA-256=[name=a,password=pencil,salt=?]`, "salt and")
 	f(`SCRAM-SHA-256=[name=a,saltedpassword=pencil]`, "want a password")
+	f(`SCRAM-SHA-256=[name=a,saltedpassword=pencil,salt=W22Z]`, "the salted password has 4 bytes")
 }
