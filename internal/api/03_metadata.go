@@ -208,6 +208,10 @@ func (m *metadataBuilder) namesAsLeader(id int32, named []describedTopic, all *v
 
 // namedTopics describes the topics that a request names, after auto-creating the missing ones.
 func (m *metadataBuilder) namedTopics(ctx context.Context, req *kmsg.MetadataRequest) ([]describedTopic, error) {
+	// An entry of the response must have a name or an ID, so one of the request without both gets none (KAFKA-21786).
+	req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.MetadataRequestTopic) bool {
+		return t.Topic == nil && t.TopicID == uuid.Zero
+	})
 	partitions, missing := 0, false
 	for _, requested := range req.Topics {
 		if t := m.find(requested); t != nil {
@@ -276,10 +280,7 @@ func (m *metadataBuilder) find(a kmsg.MetadataRequestTopic) *metadata.Topic {
 	if a.TopicID != uuid.Zero {
 		return m.img.TopicByID(a.TopicID)
 	}
-	if a.Topic == nil {
-		return nil
-	}
-	return m.img.Topic(*a.Topic)
+	return m.img.Topic(textOf(a.Topic))
 }
 
 func (m *metadataBuilder) missing(a kmsg.MetadataRequestTopic) describedTopic {
@@ -288,8 +289,6 @@ func (m *metadataBuilder) missing(a kmsg.MetadataRequestTopic) describedTopic {
 	case a.TopicID != uuid.Zero:
 		t.name = nil
 		t.errorCode = kerr.UnknownTopicID.Code
-	case a.Topic == nil:
-		t.errorCode = kerr.InvalidTopicException.Code
 	default:
 		t.errorCode = whyMissing(*a.Topic).Code
 		t.internal = topic.IsInternal(*a.Topic)

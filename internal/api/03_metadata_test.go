@@ -114,6 +114,10 @@ func TestMetadataTopicErrors(t *testing.T) {
 	if got := resp.Topics[1]; got.ErrorCode != kerr.UnknownTopicID.Code || got.Topic != nil || got.TopicID != [16]byte{15: 99} {
 		t.Errorf("by unknown id: got %+v, want a null name, the id and %v", got, kerr.UnknownTopicID)
 	}
+	req.Topics = []kmsg.MetadataRequestTopic{{}} // KAFKA-21786
+	if got := roundTrip[kmsg.MetadataResponse](t, s, 12, req).Topics; len(got) != 0 {
+		t.Errorf("neither name nor id: got %+v, want no topic", got)
+	}
 	req.Topics = []kmsg.MetadataRequestTopic{{TopicID: uuid.UUID{15: 2}, Topic: kmsg.StringPtr("")}}
 	if got := roundTrip[kmsg.MetadataResponse](t, s, 11, req).Topics[0]; got.ErrorCode != kerr.InvalidRequest.Code {
 		t.Errorf("by id in version 11: error %d, want %v", got.ErrorCode, kerr.InvalidRequest)
