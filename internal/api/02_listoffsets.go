@@ -96,15 +96,15 @@ type remoteLookup struct {
 	position  int // of the space for its result in the response buffer
 }
 
-// removeDenied removes the topics that the caller may not describe from the request, and returns them. A replica with ClusterAction
-// may fetch the records, so it needs no permission for their offsets.
+// removeDenied removes the topics that the caller may not look up from the request, and returns them. A replica with
+// ClusterAction may fetch the records, so it needs no permission for their offsets.
 func (l *offsetLister) removeDenied() (denied []kmsg.ListOffsetsRequestTopic) {
-	if l.req.ReplicaID >= 0 && l.s.authorizeSilently(l.r, acl.ClusterAction, acl.Cluster, acl.ClusterName) {
+	if l.req.ReplicaID != consumerReplica && l.s.authorizeSilently(l.r, acl.ClusterAction, acl.Cluster, acl.ClusterName) {
 		return nil
 	}
 	allowed := l.req.Topics[:0]
 	for _, t := range l.req.Topics {
-		if l.s.authorize(l.r, acl.Describe, acl.Topic, t.Topic) {
+		if l.mayLookUp(&t) {
 			allowed = append(allowed, t)
 		} else {
 			denied = append(denied, t)
@@ -112,6 +112,18 @@ func (l *offsetLister) removeDenied() (denied []kmsg.ListOffsetsRequestTopic) {
 	}
 	l.req.Topics = allowed
 	return denied
+}
+
+// mayLookUp authorizes the lookups in one topic. Those of a replica also find uncommitted and hidden records, so they
+// need ClusterAction. The log end offset does not, because OffsetForLeaderEpoch returns the leader's with Describe too,
+// and the commands show the lag of followers with it.
+func (l *offsetLister) mayLookUp(t *kmsg.ListOffsetsRequestTopic) bool {
+	asReplica := l.req.ReplicaID != consumerReplica
+	findsRecord := func(q kmsg.ListOffsetsRequestTopicPartition) bool { return q.Timestamp != commitlog.Latest }
+	if asReplica && slices.ContainsFunc(t.Partitions, findsRecord) {
+		return l.s.authorize(l.r, acl.ClusterAction, acl.Cluster, acl.ClusterName)
+	}
+	return l.s.authorize(l.r, acl.Describe, acl.Topic, t.Topic)
 }
 
 // mergeRepeats leaves each topic and each partition in the request once, and removes topics without partitions.

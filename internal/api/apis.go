@@ -23,7 +23,7 @@ func table() []spec {
 		},
 		{
 			key: kmsg.ListOffsets, min: 0, max: 11, handler: streaming((*Server).listOffsets), kafka4Min: 1,
-			acl: aclRule{inHandler: "Describe on each topic, or ClusterAction on the cluster for a replica"},
+			acl: aclRule{inHandler: "Describe on each topic, or ClusterAction on the cluster for a replica; see mayLookUp"},
 		},
 		{
 			key: kmsg.Metadata, min: 0, max: 13, handler: streaming((*Server).metadata),

@@ -18,6 +18,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/security"
 	"github.com/gregor-kafka/gregor/internal/testkit/logtest"
@@ -163,4 +164,43 @@ func FuzzACLs(f *testing.F) {
 		}
 		responseTo(t, s, "nobody", req)
 	})
+}
+
+// A replica's lookups see uncommitted and hidden records. Without ClusterAction, a caller gets only the log end offset.
+func TestListOffsetsAsReplica(t *testing.T) {
+	n := startNode(t, vfs.NewMem(), "data")
+	f := func(allowed acl.Binding, replicaID int32, timestamp int64, want *kerr.Error) {
+		t.Helper()
+		n.Authorizer = newAuthorizer(allowed)
+		partitions := []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: timestamp}}
+		req := &kmsg.ListOffsetsRequest{
+			Version: 7, ReplicaID: replicaID, Topics: []kmsg.ListOffsetsRequestTopic{{Topic: "t", Partitions: partitions}},
+		}
+		resp := responseTo(t, n.Server, "p", req).(*kmsg.ListOffsetsResponse)
+		if got := kerr.TypedErrorForCode(resp.Topics[0].Partitions[0].ErrorCode); got != want {
+			t.Errorf("%v, replica %d, timestamp %d: got %v, want %v", allowed, replicaID, timestamp, got, want)
+		}
+	}
+	describe := allowAnyone(acl.Describe, acl.Topic, "t")
+	clusterAction := allowAnyone(acl.ClusterAction, acl.Cluster, acl.ClusterName)
+	for _, timestamp := range []int64{0, commitlog.Earliest, commitlog.MaxTimestamp} {
+		f(describe, consumerReplica, timestamp, nil)
+		f(clusterAction, consumerReplica, timestamp, kerr.TopicAuthorizationFailed)
+		for _, replicaID := range []int32{2, debugReplica, -3} {
+			f(describe, replicaID, timestamp, kerr.TopicAuthorizationFailed)
+			f(clusterAction, replicaID, timestamp, nil)
+		}
+	}
+	f(describe, debugReplica, commitlog.Latest, nil)
+	f(allowAnyone(acl.Describe, acl.Topic, "other"), debugReplica, commitlog.Latest, kerr.TopicAuthorizationFailed)
+}
+
+// A null list requests all users, so its rejection has no entry to carry the error.
+func TestKAFKA21784(t *testing.T) {
+	n := startNode(t, vfs.NewMem(), "data")
+	n.Authorizer = newAuthorizer()
+	resp := responseTo(t, n.Server, "p", &kmsg.DescribeUserSCRAMCredentialsRequest{})
+	if got := resp.(*kmsg.DescribeUserSCRAMCredentialsResponse); got.ErrorCode != kerr.ClusterAuthorizationFailed.Code {
+		t.Errorf("got %+v", got)
+	}
 }

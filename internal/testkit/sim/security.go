@@ -51,6 +51,7 @@ func aclRequest() *kmsg.CreateACLsRequest {
 	add(allow, "broker", kmsg.ACLResourceTypeGroup, "schema-registry", kmsg.ACLOperationDescribe)
 	add(allow, "broker", kmsg.ACLResourceTypeTopic, deadLetterTopic, kmsg.ACLOperationWrite)
 	add(allow, "ANONYMOUS", kmsg.ACLResourceTypeCluster, cluster, kmsg.ACLOperationAlter, kmsg.ACLOperationAlterConfigs, kmsg.ACLOperationCreate)
+	add(allow, "ANONYMOUS", kmsg.ACLResourceTypeCluster, cluster, kmsg.ACLOperationClusterAction) // for client.lookUp
 	for _, kind := range []kmsg.ACLResourceType{kmsg.ACLResourceTypeTopic, kmsg.ACLResourceTypeGroup, kmsg.ACLResourceTypeTransactionalId} {
 		add(allow, "ANONYMOUS", kind, "*", kmsg.ACLOperationAll)
 	}
