@@ -430,6 +430,28 @@ func TestOldClients(t *testing.T) {
 	}
 }
 
+// The counts outlive the connections, so they must not keep texts of the client's choosing at their full length.
+// Clients whose texts differ only after that limit share a row, because /metrics must not repeat a series.
+func TestOldClientsKeepShortTexts(t *testing.T) {
+	n, long := oldLog(t, 1), strings.Repeat("a", 30_000)
+	for _, suffix := range []string{"1", "2"} {
+		c, req := n.client(), kmsg.NewPtrApiVersionsRequest()
+		req.ClientSoftwareName, req.ClientSoftwareVersion = long+suffix, long+suffix
+		call[*kmsg.ApiVersionsResponse](c, 3, req)
+		c.fetch(3, 0, 0)
+		n.countOldClient(&Request{ClientID: long + suffix}, 0)
+	}
+	rows := n.OldClients()
+	if len(rows) != 2 {
+		t.Errorf("got %d rows, want 2", len(rows))
+	}
+	for _, row := range rows {
+		if size := max(len(row.ClientID), len(row.Software), len(row.SoftwareVersion)); size != 100 {
+			t.Errorf("a row keeps a text of %d bytes, want 100", size)
+		}
+	}
+}
+
 // The error for a batch with invalid records lists those records.
 func TestProduceListsInvalidRecords(t *testing.T) {
 	c := startNode(t, vfs.NewMem(), "data", "cleanup.policy", "compact").client()

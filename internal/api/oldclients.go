@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/net/wire"
 )
 
 // oldClientsMax limits the number of OldClient entries. Further requests are counted under the client ID "(others)".
@@ -71,7 +73,7 @@ func (s *Server) OldClients() []OldClientCount {
 // countOldClient counts a request, and logs a warning the first time a client ID uses a version that Kafka 4 has
 // removed. A current client that produces to a log in an old message format is only counted.
 func (s *Server) countOldClient(r *Request, conversions int) {
-	k := OldClient{ClientID: r.ClientID, API: kmsg.NameForKey(r.Key), Version: r.Version}
+	k := OldClient{ClientID: wire.ClipClientText(r.ClientID), API: kmsg.NameForKey(r.Key), Version: r.Version}
 	if r.Conn != nil {
 		software := r.Conn.Software()
 		k.Software, k.SoftwareVersion = software.Name, software.Version

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/quota"
 	"github.com/gregor-kafka/gregor/internal/support/human"
 	"github.com/gregor-kafka/gregor/internal/support/metrics"
@@ -53,7 +54,9 @@ func readQuotas(m *quota.Manager, k quota.Kind) (list []quotaReading) {
 		return cmp.Or(cmp.Compare(b.Rate/b.Limit, a.Rate/a.Limit), cmp.Compare(b.Throttled, a.Throttled))
 	})
 	for _, r := range all[:min(len(all), quotaReadingsMax)] {
-		if labels := [4]string{k.String(), human.Printable(clip(r.User.Text)), human.Printable(clip(r.ClientID.Text)), r.IP.Text}; !seen[labels] {
+		user := human.Printable(wire.ClipClientText(r.User.Text))
+		clientID := human.Printable(wire.ClipClientText(r.ClientID.Text))
+		if labels := [4]string{k.String(), user, clientID, r.IP.Text}; !seen[labels] {
 			seen[labels], list = true, append(list, quotaReading{r, labels})
 		}
 	}

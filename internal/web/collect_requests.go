@@ -108,7 +108,7 @@ func Requests(s *api.Server) Collector {
 
 func writeOldClients(w *metrics.Writer, list []api.OldClientCount) {
 	each := eachOf(w, list, func(c *api.OldClientCount) []string {
-		return []string{clip(c.ClientID), clip(c.Software), clip(c.SoftwareVersion), c.API, strconv.Itoa(int(c.Version))}
+		return []string{c.ClientID, c.Software, c.SoftwareVersion, c.API, strconv.Itoa(int(c.Version))}
 	})
 	each(oldClientRequests, func(c *api.OldClientCount) int64 { return c.Requests })
 	each(oldClientConversions, func(c *api.OldClientCount) int64 { return c.Conversions })
@@ -128,7 +128,7 @@ func Connections(s *wire.Server) Collector {
 		}
 		w.Begin(connectionsBySoftware)
 		for _, kind := range stats.Software {
-			w.Int(int64(kind.Connections), kind.Listener, clip(kind.Name), clip(kind.Version))
+			w.Int(int64(kind.Connections), kind.Listener, kind.Name, kind.Version)
 		}
 		w.Single(connectionsKilled, stats.Killed)
 		w.Single(connectionsDisplaced, stats.Displaced)

@@ -76,8 +76,3 @@ func firstPartitions[T any](list []T, limits SeriesLimits) []T {
 }
 
 var scrapeSeconds = gauge("gregor_scrape_seconds", "Time spent collecting the broker's metrics in this scrape.")
-
-// clientTextMax limits the length in bytes of label values that clients choose, such as client IDs.
-const clientTextMax = 100
-
-func clip(text string) string { return text[:min(len(text), clientTextMax)] }

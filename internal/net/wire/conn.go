@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"strings"
 	"sync/atomic"
 	"syscall"
 
@@ -88,8 +89,18 @@ func (c *Conn) RemoteAddr() net.Addr { return c.nc.RemoteAddr() }
 // Context returns a context that is canceled when the connection ends.
 func (c *Conn) Context() context.Context { return c.ctx }
 
-// SetSoftware records the client's software name and version.
-func (c *Conn) SetSoftware(s Software) { c.software.Store(&s) }
+// clientTextMax limits the length in bytes of texts that clients choose and that the broker keeps for its metrics.
+const clientTextMax = 100
+
+// ClipClientText returns the start of a text that a client has chosen. The result shares the memory of text.
+func ClipClientText(text string) string { return text[:min(len(text), clientTextMax)] }
+
+// SetSoftware records the start of the client's software name and version.
+func (c *Conn) SetSoftware(s Software) {
+	s.Name = strings.Clone(ClipClientText(s.Name))
+	s.Version = strings.Clone(ClipClientText(s.Version))
+	c.software.Store(&s)
+}
 
 // Software returns the client's software name and version, or the zero value if the client has not reported them.
 func (c *Conn) Software() Software {
