@@ -77,6 +77,25 @@ func TestIncrementalAlterConfigs(t *testing.T) {
 	topicConfigs(t, s, "t", map[string]string{"segment.ms": "5000", "cleanup.policy": "compact", "retention.bytes": "10"})
 }
 
+// Only a deletion may have a null value, also on a controller's listener, where no broker has checked the request.
+func TestKAFKA21785(t *testing.T) {
+	s := cluster(t)
+	createTopic(t, s, newTestTopic("t", 1, "cleanup.policy", "compact"), 0)
+	for _, server := range []*Server{s, NewForControllers(s.Deps)} {
+		for _, op := range []kmsg.IncrementalAlterConfigOp{0, 2, 3, 9} {
+			req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t",
+				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "cleanup.policy", Op: op}},
+			}}}
+			got := roundTrip[kmsg.IncrementalAlterConfigsResponse](t, server, 1, req).Resources[0]
+			if got.ErrorCode != kerr.InvalidRequest.Code {
+				t.Errorf("operation %d: got error %d, want INVALID_REQUEST", op, got.ErrorCode)
+			}
+		}
+	}
+	topicConfigs(t, s, "t", map[string]string{"cleanup.policy": "compact"})
+}
+
 func TestAlterBrokerConfigs(t *testing.T) {
 	s := cluster(t)
 	const kind = metadata.ResourceBroker

@@ -272,6 +272,21 @@ func (f *securedCluster) startCluster(protocol string) (nodes [4]*Broker) {
 	return nodes
 }
 
+// Connections to the controllers use a renewed certificate, also those of a node that has no controller listener.
+func TestKAFKA20025(t *testing.T) {
+	runSecured(t, func(f *securedCluster) {
+		nodes := f.startCluster("SSL")
+		f.newCA() // the previous certificates are no longer trusted
+		time.Sleep(channels.StoresInterval + time.Millisecond)
+		for _, b := range nodes[2:] {
+			nc, err := b.channels.ToControllers.Dial(f.Context(), "n1:9093", "n1:9093")
+			f.Must(err)
+			f.wantTranscript(&wireClient{t: f.T, c: nc}, "0", versions)
+			nc.Close()
+		}
+	})
+}
+
 func TestSecuredCluster(t *testing.T) {
 	for _, protocol := range []string{"SASL_SSL", "SSL"} {
 		runSecured(t, func(f *securedCluster) {

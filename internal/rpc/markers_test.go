@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -120,6 +121,28 @@ func TestMarkerSenderRetries(t *testing.T) {
 		sender.Send(ctx, coordinator.Marker{}, partitions[:1])
 		if len(leaders.attempts[0]) != 2 {
 			t.Errorf("got attempts %v after cancellation, want one more", leaders.attempts[0])
+		}
+	})
+}
+
+// A partition without a leader still exists, so its marker is delivered once it has one.
+func TestKAFKA20734(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		leaders := &scriptedLeaders{attempts: map[int32][]int32{}, errs: map[int32][]error{0: {net.ErrClosed}}}
+		leaderless, led, start := clusterImage(t, nil, metadata.NoLeader), clusterImage(t, nil, 2), time.Now()
+		image := func() *metadata.Image {
+			if time.Since(start) == 0 {
+				return leaderless
+			}
+			return led
+		}
+		sender := NewMarkerSender(MarkerOptions{
+			NodeID: 1, Local: leaders, Remote: leaders, Logger: slog.New(slog.DiscardHandler), Metadata: image,
+		})
+		defer sender.Close()
+		sender.Send(t.Context(), coordinator.Marker{}, []topic.Partition{{Topic: "t"}})
+		if got := leaders.attempts[0]; len(got) == 0 || got[len(got)-1] != 2 {
+			t.Errorf("got attempts with the brokers %v, want the last one with 2", got)
 		}
 	})
 }

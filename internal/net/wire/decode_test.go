@@ -113,6 +113,7 @@ func TestDecodeTags(t *testing.T) {
 	wantRead(t, []byte{2, 5, 0, 6, 1, 'x'}, skip, 0, 0)
 	wantRead(t, []byte{1, 5, 3, 'x', 'y'}, skip, 0, -1)
 	wantRead(t, []byte{2, 5, 0}, skip, 0, -1)
+	wantRead(t, []byte{1, 5, 0xff, 0xff, 0xff, 0xff, 0x0f, 'x'}, skip, 0, -1) // a size that is -1 as an int32
 	d := NewDecoder([]byte{5, 2, 'x', 'y'})
 	if tag, value := d.Tag(); tag != 5 || string(value) != "xy" || d.Bad() {
 		t.Errorf("got %d %q", tag, value)

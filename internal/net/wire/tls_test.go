@@ -2,8 +2,11 @@ package wire
 
 import (
 	"bytes"
+	"context"
 	"crypto/tls"
+	"io"
 	"net"
+	"os"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -79,5 +82,40 @@ func TestRecordsAreGathered(t *testing.T) {
 	expectResponse(t, c, 1, body)
 	if n := socket.writes.Load(); n > 7 {
 		t.Errorf("got %d writes for the handshake and 65 records, want at most 7", n)
+	}
+}
+
+// A client may end TLS together with its last request and leave the TCP connection open (KAFKA-21341).
+func TestCloseNotifyEndsTheConnection(t *testing.T) {
+	listeners, config := tlsSecurity(t)
+	_, addr := startServer(t, Config{Handler: handlerFunc(echo), Security: listeners})
+	c := tls.Client(dial(t, addr), config)
+	c.Write(frame(1, nil))
+	c.CloseWrite()
+	if _, _, err := readResponse(c); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Read(make([]byte, 1)); err != io.EOF {
+		t.Errorf("got %v, want %v", err, io.EOF)
+	}
+}
+
+// With TLS, records pass through a buffer. After a failed read, its earlier content must not complete the response
+// (KAFKA-21280).
+func TestTruncatedSliceClosesTLSConnection(t *testing.T) {
+	listeners, config := tlsSecurity(t)
+	log := logOf(t, true, 300_000)
+	truncating := func(_ context.Context, _ *Request, w *Response) error {
+		sl := sliceOf(t, log, 200_000)
+		if _, err := log.TruncateTo(0); err != nil {
+			return err
+		}
+		return w.AppendSlice(sl)
+	}
+	_, addr := startServer(t, Config{Handler: handlerFunc(truncating), Security: listeners})
+	c := tls.Client(dial(t, addr), config)
+	c.Write(frame(1, nil))
+	if _, _, err := readResponse(c); err == nil || os.IsTimeout(err) {
+		t.Errorf("got %v, want a closed connection", err)
 	}
 }

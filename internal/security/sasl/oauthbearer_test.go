@@ -112,3 +112,18 @@ func FuzzBearer(f *testing.F) {
 		wantPart(t, say(t, e, bearerOf(unsigned)), "|") // must fail, because an exchange allows one attempt
 	})
 }
+
+// Signatures are verified even if the settings name the class that Kafka's clients use, which verifies none. A listener
+// needs no token of its own, whatever options its JAAS entry has (KAFKA-21143).
+func TestBearerSettingsOfAValidatingListener(t *testing.T) {
+	for _, setting := range []string{
+		"sasl.oauthbearer.jwt.validator.class=" + javaPackage + "oauthbearer.ClientJwtValidator",
+		listener + "oauthbearer." + jaasKey + "=" + oauthModule + `ssl.protocol="TLSv1.3";`,
+	} {
+		settings, token := provider(t)
+		_, forged := provider(t)
+		s := start(t, options(t, oauthName, append(settings, setting)...))
+		wantEqual(t, say(t, s.Begin(oauthName), bearerOf(token)), "User:alice")
+		wantEqual(t, say(t, s.Begin(oauthName), bearerOf(forged)), invalid)
+	}
+}

@@ -198,6 +198,7 @@ func TestNewClient(t *testing.T) {
 		wantPart(t, err, want)
 	}
 	f("unless you configure PLAIN", "GSSAPI", plainModule)
+	f(`unknown SASL mechanism "plain"`, "plain", plainModule+"username=a password=b") // KAFKA-12707
 	f("username and password", plainName, plainModule+"username=a")
 	f("ScramLoginModule", "SCRAM-SHA-256", plainModule+"username=a password=b")
 	f("unsecuredLoginStringClaim_sub", oauthName, oauthModule)
