@@ -25,7 +25,7 @@ func (s *Server) brokerRegistration(ctx context.Context, _ *Request, req *kmsg.B
 	resp.ErrorCode = errcode.Of(err)
 	if err == nil {
 		resp.BrokerEpoch = epoch
-	} else if controller.KindOf(err) != controller.NotController {
+	} else if !controller.IsUnavailable(err) {
 		s.Logger.Warn("broker registration failed", "broker", req.BrokerID, "err", err)
 	}
 	return resp, nil

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum"
+	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
 )
 
@@ -44,9 +45,12 @@ func (s *Server) removeRaftVoter(ctx context.Context, r *Request, req *kmsg.Remo
 	// This node has resigned, so the new leader must remove it. A broker that has forwarded the request repeats it there
 	// by itself, and would get VOTER_NOT_FOUND if this node did the same.
 	if errors.Is(err, quorum.ErrNotLeader) && req.VoterID == s.NodeID && !r.Forwarded {
-		if body, err := s.Active.Forward(ctx, r); err == nil {
+		switch body, failure := s.Active.Forward(ctx, r); {
+		case failure == nil:
 			resp := kmsg.NewPtrRemoveRaftVoterResponse()
 			return resp, resp.ReadFrom(body)
+		case errors.Is(failure, rpc.ErrOutcomeUnknown):
+			err = errOutcomeUnknown
 		}
 	}
 	if err == nil {

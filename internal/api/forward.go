@@ -13,6 +13,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/rpc"
+	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
 	"github.com/gregor-kafka/gregor/internal/support/security"
 )
@@ -23,7 +24,8 @@ type ActiveController interface {
 	// Leads reports whether this node is the active controller.
 	Leads() bool
 	// Forward sends a client's request to the active controller and returns the body of the response. The error is
-	// rpc.ErrNoController if no other node has processed the request as the active controller.
+	// rpc.ErrNoController if no other node has processed the request as the active controller, and
+	// rpc.ErrOutcomeUnknown if one may have.
 	Forward(ctx context.Context, r *Request) (body []byte, err error)
 	// Served returns the API versions of the controller that was reached last, or nil if none has been reached yet. The
 	// caller must not modify the list.
@@ -50,6 +52,8 @@ func callerIn(req *kmsg.EnvelopeRequest) (c security.Caller, ok bool) {
 
 // serveOnController has the active controller process a request: directly if it runs on this node, and by forwarding
 // otherwise. It follows a change of the controller itself, because clients do not retry NOT_CONTROLLER for every API.
+// It never repeats a change that may have been executed, because the client would get the result of the repetition, such
+// as TOPIC_ALREADY_EXISTS for its own new topic. The client gets REQUEST_TIMED_OUT instead.
 func (s *Server) serveOnController(ctx context.Context, a *api, r *Request, w *wire.Response) error {
 	ctx, cancel := withGrace(ctx)
 	defer cancel()
@@ -69,7 +73,11 @@ func (s *Server) serveOnController(ctx context.Context, a *api, r *Request, w *w
 		} else {
 			err = s.forwardOnce(search, a, r, w)
 		}
-		if !errors.Is(err, rpc.ErrNoController) {
+		notProcessed, mayBeProcessed := errors.Is(err, rpc.ErrNoController), errors.Is(err, rpc.ErrOutcomeUnknown)
+		switch {
+		case mayBeProcessed && a.changesMetadata():
+			return s.serveWith(ctx, a, r, w, (*Server).reportUnknownOutcome)
+		case !notProcessed && !mayBeProcessed:
 			return err
 		}
 	}
@@ -77,6 +85,13 @@ func (s *Server) serveOnController(ctx context.Context, a *api, r *Request, w *w
 		return errInterrupted
 	}
 	return s.serveDecoded(ctx, a, r, w) // returns NOT_CONTROLLER, unless this node has just become the active controller
+}
+
+// errOutcomeUnknown has the code that Kafka's brokers return if the controller does not respond in time.
+var errOutcomeUnknown = errcode.New(kerr.RequestTimedOut, rpc.ErrOutcomeUnknown.Error())
+
+func (s *Server) reportUnknownOutcome(_ context.Context, a *api, _ *Request, req kmsg.Request) (kmsg.Response, error) {
+	return a.failChange(req, errOutcomeUnknown), nil
 }
 
 // forwardOnce makes one attempt to forward a request to the active controller on another node.
@@ -87,6 +102,10 @@ func (s *Server) forwardOnce(ctx context.Context, a *api, r *Request, w *wire.Re
 	case err == nil:
 		w.Buf = append(w.Buf, s.throttleForwarded(r, body)...)
 	case errors.Is(err, rpc.ErrNoController):
+	case errors.Is(err, rpc.ErrOutcomeUnknown):
+		if a.changesMetadata() {
+			s.Logger.Warn("a forwarded request got no response", "request", a.key.Name(), "by", r.Caller.Principal, "err", err)
+		}
 	case errors.Is(err, kerr.UnsupportedVersion): // the controller runs another release; the client reconnects and sends ApiVersions again
 	default:
 		s.Logger.Warn("the active controller rejected a forwarded request", "request", a.key.Name(), "err", err)

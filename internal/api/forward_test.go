@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/api/apitest"
 	"github.com/gregor-kafka/gregor/internal/config/mode"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -30,6 +31,7 @@ type controllerLink struct {
 	leads        atomic.Bool
 	to           *Server // nil if no active controller is known
 	requests     int
+	lost         int // how many of the next responses to changes are lost
 	last         kmsg.Request
 	afterRequest func() // if set, it is called after each request
 }
@@ -76,6 +78,15 @@ func (w *controllerLink) Request(ctx context.Context, req kmsg.Request, max int1
 		w.t.Errorf("response to %s: %v", kmsg.NameForKey(req.Key()), err)
 	}
 	return resp, nil
+}
+
+func (w *controllerLink) Change(ctx context.Context, req kmsg.Request, max int16) (kmsg.Response, error) {
+	resp, err := w.Request(ctx, req, max)
+	if err == nil && w.lost > 0 {
+		w.lost--
+		return nil, rpc.ErrOutcomeUnknown
+	}
+	return resp, err
 }
 
 // notLeading returns the link of a node that is not the active controller.
@@ -219,6 +230,32 @@ func TestForwardFollowsTheController(t *testing.T) {
 			t.Errorf("%+v after %d requests, %d topics were deleted", got, to.requests, decides.deleted)
 		}
 	})
+}
+
+// After a lost response, a query is forwarded again. A change is not, and its client gets REQUEST_TIMED_OUT.
+func TestForwardedChangeIsNotRepeated(t *testing.T) {
+	_, follower, to := twoNodes(t)
+	for _, a := range follower.apis {
+		if a == nil || a.route != forwarded || a.tokenAPI { // those need an authenticated client
+			continue
+		}
+		for version := a.min; version <= a.max; version++ {
+			req := apitest.Requests(a.key, version, apitest.Subject{Name: "missing"})[0]
+			to.requests, to.lost = 0, 1
+			r := &Request{Caller: security.Caller{Principal: security.Anonymous}, Key: req.Key(), Version: version, Body: req.AppendTo(nil)}
+			w, resp := new(wire.Response), req.ResponseKind()
+			if err := follower.Handle(t.Context(), r, w); err != nil || resp.ReadFrom(w.Buf) != nil {
+				t.Fatalf("%s version %d: no response: %v", a.key.Name(), version, err)
+			}
+			timedOut, wantRequests := a.codes.contains(structOf(resp), kerr.RequestTimedOut.Code), 2
+			if a.changesMetadata() {
+				wantRequests = 1
+			}
+			if to.requests != wantRequests || timedOut != a.changesMetadata() {
+				t.Errorf("%s version %d was forwarded %d times, with the response %+v", a.key.Name(), version, to.requests, resp)
+			}
+		}
+	}
 }
 
 // A deletingController counts the topics that it is told to delete.

@@ -45,7 +45,7 @@ func (s *Server) autoCreate(ctx context.Context, names []string) (partitions int
 	ctx, cancel := context.WithTimeout(ctx, rpc.ControllerWait(s.Mode.Clustered()))
 	defer cancel()
 	results, err := s.Controller.CreateTopics(ctx, topics, false)
-	if err != nil && controller.KindOf(err) != controller.NotController { // heartbeats report a missing controller once, instead of at every client retry
+	if err != nil && !controller.IsUnavailable(err) { // heartbeats report a missing controller once, instead of at every client retry
 		s.Logger.Warn("topics could not be created automatically", "topics", names, "err", err)
 	}
 	exists := false

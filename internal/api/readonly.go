@@ -27,22 +27,22 @@ func (a *spec) isChange(req kmsg.Request) bool {
 	return a.changesMetadata()
 }
 
-// rejectChange returns a response with errReadOnly for the request and for each of its items. It repeats only what the
+// failChange returns a response with err for the request and for each of its items. It repeats only what the
 // caller has sent, so it needs no authorization.
-func (a *spec) rejectChange(req kmsg.Request) kmsg.Response {
+func (a *spec) failChange(req kmsg.Request, err error) kmsg.Response {
 	resp, c := req.ResponseKind(), a.checkFor(req.GetVersion())
-	c.topLevel.set(structOf(resp), errReadOnly)
+	c.topLevel.set(structOf(resp), err)
 	if c.list.item != nil {
-		c.list.appendAll(structOf(resp), structOf(req), errReadOnly)
+		c.list.appendAll(structOf(resp), structOf(req), err)
 	}
 	switch resp := resp.(type) {
 	case *kmsg.DeleteTopicsResponse:
 		req := req.(*kmsg.DeleteTopicsRequest)
 		for _, name := range req.TopicNames {
-			resp.Topics = append(resp.Topics, deletedTopic(controller.DeletedTopic{Name: name, Err: errReadOnly}))
+			resp.Topics = append(resp.Topics, deletedTopic(controller.DeletedTopic{Name: name, Err: err}))
 		}
 		for _, t := range req.Topics {
-			result := deletedTopic(controller.DeletedTopic{ID: t.TopicID, Err: errReadOnly})
+			result := deletedTopic(controller.DeletedTopic{ID: t.TopicID, Err: err})
 			result.Topic = t.Topic
 			resp.Topics = append(resp.Topics, result)
 		}
@@ -50,7 +50,7 @@ func (a *spec) rejectChange(req kmsg.Request) kmsg.Response {
 		users := mapList(userChanges(req.(*kmsg.AlterUserSCRAMCredentialsRequest)), func(c controller.UserChange) string { return c.Name })
 		slices.Sort(users)
 		resp.Results = mapList(slices.Compact(users), func(user string) kmsg.AlterUserSCRAMCredentialsResponseResult {
-			return kmsg.AlterUserSCRAMCredentialsResponseResult{User: user, ErrorCode: errcode.Of(errReadOnly), ErrorMessage: errcode.Message(errReadOnly)}
+			return kmsg.AlterUserSCRAMCredentialsResponseResult{User: user, ErrorCode: errcode.Of(err), ErrorMessage: errcode.Message(err)}
 		})
 	}
 	return resp

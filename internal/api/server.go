@@ -145,7 +145,7 @@ type Deps struct {
 }
 
 // A Controller applies the metadata changes that clients request. Its methods return controller.NotController if they
-// cannot reach the active controller.
+// cannot reach the active controller, and controller.OutcomeUnknown if a change is interrupted.
 type Controller interface {
 	CreateTopics(ctx context.Context, topics []controller.NewTopic, validateOnly bool) ([]controller.CreatedTopic, error)
 	DeleteTopics(ctx context.Context, topics []controller.TopicRef) ([]controller.DeletedTopic, error)
@@ -371,6 +371,14 @@ func (a *api) rejectTooLarge(r *Request, w *wire.Response, err error) error {
 // serveDecoded serves a request on this node with a handler that works on kmsg's structs. It decodes the request, reserves
 // memory, authorizes, calls the handler, counts errors, throttles and encodes the response.
 func (s *Server) serveDecoded(ctx context.Context, a *api, r *Request, w *wire.Response) error {
+	return s.serveWith(ctx, a, r, w, (*Server).callPermitted)
+}
+
+// A responder returns the response to a decoded request.
+type responder func(*Server, context.Context, *api, *Request, kmsg.Request) (kmsg.Response, error)
+
+// serveWith is serveDecoded with respond in place of the authorization and the handler.
+func (s *Server) serveWith(ctx context.Context, a *api, r *Request, w *wire.Response, respond responder) error {
 	req := a.key.Request()
 	req.SetVersion(r.Version)
 	if err := s.decode(req, r.Body); err != nil {
@@ -389,7 +397,7 @@ func (s *Server) serveDecoded(ctx context.Context, a *api, r *Request, w *wire.R
 	if r.Account != nil && a.waits {
 		r.Account.Waiting(true)
 	}
-	resp, err := s.callPermitted(ctx, a, r, req)
+	resp, err := respond(s, ctx, a, r, req)
 	if err != nil {
 		return err
 	}
@@ -414,7 +422,7 @@ func (s *Server) serveDecoded(ctx context.Context, a *api, r *Request, w *wire.R
 func (s *Server) callPermitted(ctx context.Context, a *api, r *Request, req kmsg.Request) (kmsg.Response, error) {
 	if s.ReadOnly && a.isChange(req) {
 		s.logDisabled(r, errReadOnly)
-		return a.rejectChange(req), nil
+		return a.failChange(req, errReadOnly), nil
 	}
 	if a.route == forwarded {
 		ctx = controller.WithCreator(ctx, statebudget.Creator{Principal: r.Caller.Principal, ClientID: r.ClientID})

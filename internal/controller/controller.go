@@ -146,7 +146,7 @@ func (s *seed) get() [32]byte {
 // A Controller makes decisions one at a time on its own goroutine. Each sees all earlier proposals, without waiting for
 // them to commit. A method returns once its records are committed and published. Methods may be called concurrently.
 //
-// After an error that is not an *Error, or whose Kind is NotController, the request may or may not have been committed.
+// After an error that is not an *Error, or whose Kind is OutcomeUnknown, the request may or may not have been committed.
 type Controller struct {
 	opts     Options
 	events   chan func() // queued decisions
@@ -279,6 +279,7 @@ type decision[A any] func(*metadata.Image, decisionContext) ([]metadata.Record, 
 type proposal[A any] struct {
 	response  A
 	rejection error
+	changes   bool // it has records
 	wait      func(context.Context) error
 	err       error // the records could not be proposed
 }
@@ -299,7 +300,10 @@ func decide[A any](ctx context.Context, c *Controller, validateOnly bool, d deci
 		return response, notController(err)
 	}
 	// A rejection waits too, because it may depend on proposals that never commit.
-	if err := v.wait(ctx); err != nil {
+	switch err := v.wait(ctx); {
+	case v.changes && errors.Is(err, quorum.ErrOutcomeUnknown):
+		return response, reject(OutcomeUnknown, "%v", err)
+	case err != nil:
 		return response, notController(err)
 	}
 	return v.response, v.rejection
@@ -329,6 +333,7 @@ func propose[A any](ctx context.Context, c *Controller, validateOnly bool, d dec
 		if invariant.Enabled() {
 			invariant.Assert(checkRemovedTopics(tail.Image, records))
 		}
+		v.changes = len(records) > 0
 		v.wait, v.err = c.opts.Quorum.Propose(ctx, tail, records)
 		if errors.Is(v.err, quorum.ErrStale) {
 			continue // the records may be wrong for the newer metadata

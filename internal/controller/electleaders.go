@@ -54,6 +54,9 @@ func (c *Controller) electAll(ctx context.Context, kind ElectionType) (elected [
 	}
 	for some := range slices.Chunk(candidates, recordsMax) {
 		results, err := c.elect(ctx, kind, some)
+		if KindOf(err) == NotController && len(elected) > 0 { // a repetition would omit them from its result
+			return nil, reject(OutcomeUnknown, "%v; some of the elections have taken place", err)
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -11,6 +11,7 @@ type Kind string
 // The kinds, in the order of Kafka's codes.
 const (
 	UnknownTopicOrPartition     Kind = "UNKNOWN_TOPIC_OR_PARTITION"
+	OutcomeUnknown              Kind = "REQUEST_TIMED_OUT"
 	InvalidTopic                Kind = "INVALID_TOPIC_EXCEPTION"
 	UnsupportedSASLMechanism    Kind = "UNSUPPORTED_SASL_MECHANISM"
 	UnsupportedVersion          Kind = "UNSUPPORTED_VERSION"
@@ -48,7 +49,7 @@ const (
 	InvalidRegistration         Kind = "INVALID_REGISTRATION"
 )
 
-// An Error is a rejected request. Nothing was changed, unless the Kind is NotController: then the next active
+// An Error is a rejected request. Nothing was changed, unless the Kind is OutcomeUnknown: then the next active
 // controller may still commit the request's records.
 type Error struct {
 	Kind    Kind
@@ -69,6 +70,12 @@ func KindOf(err error) Kind {
 		return e.Kind
 	}
 	return ""
+}
+
+// IsUnavailable reports whether a request has failed only because no active controller has completed it. The caller may
+// repeat the request if it is idempotent. Any other request may be repeated only after NotController.
+func IsUnavailable(err error) bool {
+	return KindOf(err) == NotController || KindOf(err) == OutcomeUnknown
 }
 
 func reject(k Kind, format string, args ...any) error {

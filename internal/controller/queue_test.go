@@ -168,6 +168,16 @@ func TestNotController(t *testing.T) {
 	q.rejection = nil
 	go func() { q.commit <- quorum.ErrNotLeader }()
 	f("that leads no more when it is committed", NotController)
+	appended := errors.Join(quorum.ErrNotLeader, quorum.ErrOutcomeUnknown)
+	go func() { q.commit <- appended }()
+	f("whose successor may commit only other records", NotController) // without brokers, the topic has no records
+	go func() { q.commit <- appended }()
+	err := c.change(t.Context(), func(*metadata.Image) ([]metadata.Record, error) {
+		return []metadata.Record{&metadata.TopicRecord{Name: "t", TopicID: [16]byte{1: 1}}}, nil
+	})
+	if KindOf(err) != OutcomeUnknown {
+		t.Errorf("records that the successor may commit: got %v, want %v", err, OutcomeUnknown)
+	}
 	go func() { q.commit <- quorum.ErrClosed }()
 	f("that stops", NotController)
 	c.Close()

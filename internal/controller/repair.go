@@ -130,7 +130,7 @@ func (r *Repairer) step(ctx context.Context, img *metadata.Image, epoch int32, s
 		})
 	if result == nil || err != nil {
 		r.next = nil
-		if err != nil && KindOf(err) != NotController && ctx.Err() == nil {
+		if err != nil && !IsUnavailable(err) && ctx.Err() == nil {
 			r.logBlocked([]string{err.Error()})
 		}
 		return false

@@ -19,9 +19,14 @@ import (
 // its records have failed. The caller must generate the records again from a new Tail.
 var ErrStale = errors.New("proposal is based on stale metadata")
 
-// ErrNotLeader is returned for a proposal on a node that is not the leader or has lost the leadership. In the second
-// case the records may still have been committed.
+// ErrNotLeader is returned for a proposal on a node that is not the leader or has lost the leadership.
 var ErrNotLeader = errors.New("this node is not the leader of the metadata quorum")
+
+// ErrOutcomeUnknown accompanies ErrNotLeader or ErrClosed if the records may be in the log, so that the next leader may
+// commit them. Without it, those two errors mean that the records will never be committed.
+var ErrOutcomeUnknown = errors.New("the change may still take effect")
+
+func outcomeUnknown(cause error) error { return fmt.Errorf("%w; %w", cause, ErrOutcomeUnknown) }
 
 // errPaused is returned for a proposal during PauseWrites. Callers retry it, as they do during an election.
 var errPaused = fmt.Errorf("%w: gregor cluster recover has paused all changes of the metadata", ErrNotLeader)
@@ -118,7 +123,7 @@ func (c *proposalBatch) waiter(giveUp *broadcast) func(context.Context) error {
 		case <-c.done:
 			return c.err
 		case <-giveUp.next():
-			return errStalledLeader
+			return outcomeUnknown(errStalledLeader)
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -284,7 +289,10 @@ func (q *Quorum) commitProposals() {
 
 // commitBatch passes a batch to raft and waits for the commit. It fails at once if an earlier batch has failed.
 func (q *Quorum) commitBatch(c *proposalBatch) error {
-	if err := q.proposals.seal(c); err != nil {
+	switch err := q.proposals.seal(c); {
+	case errors.Is(err, ErrOutcomeUnknown): // that holds for the earlier batch, but this one never reaches the log
+		return ErrNotLeader
+	case err != nil:
 		return err
 	}
 	batch, err := metalog.JoinProposed(c.batches)
@@ -396,12 +404,12 @@ func (q *Quorum) explain(err error) error {
 	failed := q.store.Err()
 	switch {
 	case errors.Is(err, raft.ErrRaftShutdown):
-		return ErrClosed
+		return outcomeUnknown(ErrClosed)
 	case failed != nil: // raft steps down after a failed write, so its error may hide the cause
 		return fmt.Errorf("metadata log: %w", failed)
-	case errors.Is(err, raft.ErrNotLeader),
-		errors.Is(err, raft.ErrLeadershipLost),
-		errors.Is(err, metalog.ErrEpochChanged):
+	case errors.Is(err, raft.ErrLeadershipLost): // raft has appended the entry
+		return outcomeUnknown(fmt.Errorf("%w: %w", ErrNotLeader, err))
+	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, metalog.ErrEpochChanged):
 		return fmt.Errorf("%w: %w", ErrNotLeader, err)
 	}
 	return err

@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
 	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
+	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
@@ -22,6 +23,7 @@ import (
 type jsonCall struct {
 	tag         uint32
 	unsupported error // the result if the other node does not know the tag
+	once        bool  // a second execution would have another effect or result
 }
 
 // askBroker sends a call to another broker once.
@@ -46,25 +48,34 @@ func askBroker[A any](ctx context.Context, p *Peers, broker int32, call jsonCall
 }
 
 // askController sends a call to the active controller, or passes it to local if that is this node. It retries until ctx is done while
-// none responds.
+// none responds. A call that must be executed once is retried only if it was not processed.
 func askController[Q, A any](ctx context.Context, c *ClusterController, call jsonCall, request Q, local func(context.Context, Q) (A, error)) (response A, err error) {
 	encoded, _ := json.Marshal(request) // its types cannot fail
-
+	send := ActiveController.Request
+	if call.once {
+		send = ActiveController.Change
+	}
 	_ = backoff.Retry(ctx, backoff.Exponential(allocateBackoffMin, 5*allocateBackoffMax), func() bool { // err is more specific
 		if c.Active.Leads() {
 			response, err = local(ctx, request)
-			return controller.KindOf(err) != controller.NotController
+			return !controller.IsUnavailable(err) || !call.mayRepeat(err)
 		}
 		req := assignmentRequest(c.NodeID, c.BrokerEpoch(), nil)
 		req.UnknownTags.Set(call.tag, encoded)
 		var resp *kmsg.AssignReplicasToDirsResponse
-		if resp, err = exchangeReport(ctx, c.Active, req, call.unsupported); err == nil {
+		if resp, err = exchangeReport(ctx, c.Active, send, req, call.unsupported); err == nil {
 			result, _ := extension.Find(&resp.UnknownTags, call.tag)
 			err = json.Unmarshal(result, &response)
 		}
-		return err == nil || err == call.unsupported || err == kerr.ClusterAuthorizationFailed
+		return err == nil || err == call.unsupported || err == kerr.ClusterAuthorizationFailed || !call.mayRepeat(err)
 	})
 	return response, err
+}
+
+// mayRepeat reports whether it is safe to send a call again after an error of the local or of a remote controller.
+func (c jsonCall) mayRepeat(err error) bool {
+	notProcessed := errors.Is(err, ErrNoController) || errcode.Of(err) == kerr.NotController.Code
+	return notProcessed || !c.once
 }
 
 func fromController[A any](response A, err error) (A, error) {
@@ -91,14 +102,15 @@ func (p *Peers) AskDeleted(ctx context.Context, broker int32, r undeletion.Reque
 	return askBroker[undeletion.Response](ctx, p, broker, jsonCall{tag: extension.UndeleteTag, unsupported: ErrNoUndelete}, r)
 }
 
-// ChangeMirror sends a change of a mirror to the active controller.
+// ChangeMirror sends a change of a mirror to the active controller. A repetition has no further effect.
 func (c *ClusterController) ChangeMirror(ctx context.Context, change mirrorstate.Change) (mirrorstate.Result, error) {
 	return fromController(askController(ctx, c, jsonCall{tag: extension.MirrorChangeTag, unsupported: errNoMirroring}, change, c.Controller.ChangeMirror))
 }
 
 // ChangeDeleted sends a change of the deleted topics to the active controller.
 func (c *ClusterController) ChangeDeleted(ctx context.Context, change undeletestate.Change) (undeletestate.Result, error) {
-	return fromController(askController(ctx, c, jsonCall{tag: extension.UndeleteChangeTag, unsupported: ErrNoUndelete}, change, c.Controller.ChangeDeleted))
+	call := jsonCall{tag: extension.UndeleteChangeTag, unsupported: ErrNoUndelete, once: !change.Idempotent()}
+	return fromController(askController(ctx, c, call, change, c.Controller.ChangeDeleted))
 }
 
 var errNoTemporaryThrottles = errors.New("the active controller does not end throttles, because it runs Apache Kafka or an earlier release")

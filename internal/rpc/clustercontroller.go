@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -35,7 +36,7 @@ func (c *ClusterController) CreateTopics(ctx context.Context, topics []controlle
 	}
 	received, err := c.Active.Request(ctx, createTopicsOf(topics, validateOnly), 7)
 	if err != nil {
-		return nil, &controller.Error{Kind: controller.NotController, Message: err.Error()}
+		return nil, unanswered(err)
 	}
 	resp := received.(*kmsg.CreateTopicsResponse)
 	created := make([]controller.CreatedTopic, len(resp.Topics))
@@ -46,6 +47,14 @@ func (c *ClusterController) CreateTopics(ctx context.Context, topics []controlle
 		}
 	}
 	return created, nil
+}
+
+// unanswered converts an error of an ActiveController to the one that a controller on this node would return.
+func unanswered(err error) error {
+	if errors.Is(err, ErrNoController) {
+		return &controller.Error{Kind: controller.NotController, Message: err.Error()}
+	}
+	return &controller.Error{Kind: controller.OutcomeUnknown, Message: err.Error()}
 }
 
 func createTopicsOf(topics []controller.NewTopic, validateOnly bool) *kmsg.CreateTopicsRequest {
@@ -72,11 +81,12 @@ const (
 )
 
 // AllocateProducerIDs requests a block of producer IDs from the active controller. It retries until ctx is done while no
-// active controller responds, so that an election costs the waiting producers no backoff.
+// active controller responds, so that an election costs the waiting producers no backoff. A repetition at worst skips a
+// block.
 func (c *ClusterController) AllocateProducerIDs(ctx context.Context, broker int32, brokerEpoch int64) (first int64, count int, err error) {
 	_ = backoff.Retry(ctx, backoff.Exponential(allocateBackoffMin, allocateBackoffMax), func() bool { // err is more specific
 		first, count, err = c.allocateOnce(ctx, broker, brokerEpoch)
-		return controller.KindOf(err) != controller.NotController
+		return !controller.IsUnavailable(err)
 	})
 	return first, count, err
 }
@@ -89,7 +99,7 @@ func (c *ClusterController) allocateOnce(ctx context.Context, broker int32, brok
 	req.BrokerID, req.BrokerEpoch = broker, brokerEpoch
 	received, err := c.Active.Request(ctx, req, 0)
 	if err != nil {
-		return 0, 0, &controller.Error{Kind: controller.NotController, Message: err.Error()}
+		return 0, 0, unanswered(err)
 	}
 	resp := received.(*kmsg.AllocateProducerIDsResponse)
 	return resp.ProducerIDStart, int(resp.ProducerIDLen), errcode.ToController(resp.ErrorCode, nil)

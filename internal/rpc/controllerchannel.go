@@ -82,7 +82,8 @@ func (c *ControllerChannel) switchLocked(target controllerTarget) {
 	c.mu.target, c.mu.clients = target, map[int16]*peer.Pool{}
 }
 
-// Close closes all connections and cancels the requests in flight. A later request connects again.
+// Close closes all connections and cancels the requests in flight, except for changes that were sent. A later request
+// connects again.
 func (c *ControllerChannel) Close(context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -25,12 +25,15 @@ func SendDiskReport(ctx context.Context, active ActiveController, broker int32, 
 // sendReport sends a request that has no assignments and one tagged field. A controller that knows the field repeats its tag
 // in the response. For any other, sendReport returns unsupported.
 func sendReport(ctx context.Context, active ActiveController, req *kmsg.AssignReplicasToDirsRequest, unsupported error) error {
-	_, err := exchangeReport(ctx, active, req, unsupported)
+	_, err := exchangeReport(ctx, active, ActiveController.Request, req, unsupported)
 	return err
 }
 
+// A sender is ActiveController.Request or ActiveController.Change.
+type sender func(ActiveController, context.Context, kmsg.Request, int16) (kmsg.Response, error)
+
 // exchangeReport is like sendReport, but also returns the response.
-func exchangeReport(ctx context.Context, active ActiveController, req *kmsg.AssignReplicasToDirsRequest, unsupported error) (*kmsg.AssignReplicasToDirsResponse, error) {
+func exchangeReport(ctx context.Context, active ActiveController, send sender, req *kmsg.AssignReplicasToDirsRequest, unsupported error) (*kmsg.AssignReplicasToDirsResponse, error) {
 	served := active.Served()
 	known := served == nil
 	for _, api := range served {
@@ -39,7 +42,7 @@ func exchangeReport(ctx context.Context, active ActiveController, req *kmsg.Assi
 	if !known {
 		return nil, unsupported
 	}
-	received, err := active.Request(ctx, req, 0)
+	received, err := send(active, ctx, req, 0)
 	if err != nil {
 		return nil, err
 	}

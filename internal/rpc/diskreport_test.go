@@ -14,6 +14,7 @@ import (
 
 // A reportReceiver is a controller that serves one API and always gives the same response.
 type reportReceiver struct {
+	ActiveController
 	api  kmsg.Key
 	resp kmsg.AssignReplicasToDirsResponse
 }
@@ -31,7 +32,7 @@ func (r *reportReceiver) Served() []kmsg.ApiVersionsResponseApiKey {
 func TestSendDiskReport(t *testing.T) {
 	f := func(api kmsg.Key, code int16, tagged bool, want error) {
 		t.Helper()
-		r := &reportReceiver{api, kmsg.AssignReplicasToDirsResponse{ErrorCode: code}}
+		r := &reportReceiver{api: api, resp: kmsg.AssignReplicasToDirsResponse{ErrorCode: code}}
 		if tagged {
 			r.resp.UnknownTags.Set(extension.SelfRepairTag, nil)
 		}

@@ -26,6 +26,8 @@
 //   - When the destination is this node, ClusterController, MarkerSender, ShareStates and RemoteLogMetadata make a
 //     direct call instead.
 //   - A method makes one attempt unless its comment says that it retries.
+//   - A change is executed at most once. ErrNoController and controller.NotController mean that it was not processed,
+//     and it may be sent again. After ErrOutcomeUnknown or controller.OutcomeUnknown, only an idempotent one may.
 //
 // # Concurrency
 //

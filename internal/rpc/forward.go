@@ -15,13 +15,13 @@ import (
 type Forwarder struct{ ActiveController }
 
 // Forward makes one attempt to forward r and returns the body of the controller's response. It returns ErrNoController if
-// the other node is unreachable or is not the active controller.
+// the other node is unreachable or is not the active controller, and ErrOutcomeUnknown if its response is lost.
 func (f Forwarder) Forward(ctx context.Context, r *wire.Request) (body []byte, err error) {
 	req := kmsg.NewPtrEnvelopeRequest()
 	req.RequestData, req.RequestPrincipal, req.ClientHostAddress = wire.AppendRequest(nil, r), appendPrincipal(nil, &r.Caller), r.Caller.Addr.AsSlice()
-	resp, err := f.Request(ctx, req, 0)
+	resp, err := f.Change(ctx, req, 0)
 	if err != nil {
-		return nil, ErrNoController
+		return nil, err
 	}
 	switch envelope := resp.(*kmsg.EnvelopeResponse); envelope.ErrorCode {
 	case 0:

@@ -36,7 +36,7 @@ func (c *ClusterController) RegisterBroker(ctx context.Context, r controller.Reg
 		case controller.DuplicateBrokerRegistration:
 			delay = duplicateRegisterBackoff
 			duplicate = fmt.Errorf("%w: another broker with node.id=%d is running; if this node is a copy of it, stop it, or give it empty log directories and another node.id", err, r.ID)
-		case controller.Kind(kerr.KafkaStorageError.Message), controller.Kind(kerr.RequestTimedOut.Message):
+		case controller.Kind(kerr.KafkaStorageError.Message), controller.OutcomeUnknown:
 			// The controller could not commit the registration. It will either resign or its disk will recover.
 		case "", controller.NotController:
 			if err == nil {

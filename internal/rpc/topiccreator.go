@@ -67,7 +67,7 @@ func (t *TopicCreator) Create(ctx context.Context, name string, settings func() 
 	if err == nil && len(results) == 1 && controller.KindOf(results[0].Err) != controller.TopicAlreadyExists {
 		err = results[0].Err
 	}
-	if err != nil && ctx.Err() == nil && controller.KindOf(err) != controller.NotController && time.Since(c.logged) >= creationLogGap {
+	if err != nil && ctx.Err() == nil && !controller.IsUnavailable(err) && time.Since(c.logged) >= creationLogGap {
 		t.logger.Warn("topic could not be created automatically", "topic", name, "err", err)
 		c.logged = time.Now()
 	}

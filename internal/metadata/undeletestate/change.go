@@ -27,6 +27,16 @@ type Change struct {
 	Configs map[string]string `json:"configs,omitempty"` // for UndeleteRecords: the topic configs that keep them
 }
 
+// Idempotent reports whether the sender may repeat a change whose outcome it does not know. The repetition of an
+// operator's command would report that nothing is left to undelete or purge, or apply to records that were hidden since.
+func (c *Change) Idempotent() bool {
+	switch c.Kind {
+	case Sync, Expire, EndTransaction, Hide, Forget:
+		return true
+	}
+	return c.ValidateOnly
+}
+
 // TopicStarts is what a broker reports about the partitions of a topic that it leads.
 type TopicStarts struct {
 	ID     uuid.UUID `json:"id"`

@@ -90,6 +90,17 @@ func New(o Options) *Client {
 
 // Request sends req in the highest version up to max that both nodes support, and returns the response.
 func (c *Client) Request(ctx context.Context, req kmsg.Request, max int16) (kmsg.Response, error) {
+	return c.request(ctx, req, max, c.o.Repeatable)
+}
+
+// probe returns nil once the remote node has responded. It replaces a connection that has broken while it was idle.
+func (c *Client) probe(ctx context.Context) error {
+	_, err := c.request(ctx, kmsg.NewPtrApiVersionsRequest(), 0, true)
+	return err
+}
+
+// request is Request with its own value of Options.Repeatable.
+func (c *Client) request(ctx context.Context, req kmsg.Request, max int16, repeatable bool) (kmsg.Response, error) {
 	timeout := c.o.Timeout
 	if timeout == 0 {
 		timeout = math.MaxInt64
@@ -109,7 +120,7 @@ func (c *Client) Request(ctx context.Context, req kmsg.Request, max int16) (kmsg
 	c.unwatch()
 	reused := c.isConnected(time.Now())
 	resp, err := c.send(ctx, req, max)
-	if err != nil && reused && c.nc == nil && c.o.Repeatable && ctx.Err() == nil {
+	if err != nil && reused && c.nc == nil && repeatable && ctx.Err() == nil {
 		return c.send(ctx, req, max)
 	}
 	return resp, err

@@ -72,6 +72,7 @@ var codes = []struct {
 	{replica.ErrSessionEpoch, kerr.InvalidFetchSessionEpoch, nil},
 	{replica.ErrSessionTopicID, kerr.FetchSessionTopicIDError, nil},
 
+	{quorum.ErrOutcomeUnknown, kerr.RequestTimedOut, nil}, // the next code would make the sender repeat the change
 	{quorum.ErrNotLeader, kerr.NotLeaderForPartition, nil},
 	{quorum.ErrFencedEpoch, kerr.FencedLeaderEpoch, nil},
 	{quorum.ErrUnknownEpoch, kerr.UnknownLeaderEpoch, nil},

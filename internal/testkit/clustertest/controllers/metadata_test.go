@@ -1,11 +1,13 @@
 package controllers
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
@@ -106,8 +108,8 @@ func TestMetadataOutlivesPartitions(t *testing.T) {
 	})
 }
 
-// A node whose metadata disk hangs does not block metadata changes, whatever its role in the quorum. Its broker gives
-// up leadership while its metadata is frozen, and rejoins the ISR when the disk responds again.
+// A node whose metadata disk hangs does not block later metadata changes, whatever its role in the quorum. Its broker
+// gives up leadership while its metadata is frozen, and rejoins the ISR when the disk responds again.
 func TestMetadataDiskHangs(t *testing.T) {
 	t.Parallel()
 	for _, role := range []string{"leader", "follower", "observer"} {
@@ -127,6 +129,12 @@ func TestMetadataDiskHangs(t *testing.T) {
 				c.AwaitTopic("led", int(faulty))
 				release := c.Node(int(faulty)).HangDisk(cluster.SyncOf("__cluster_metadata"))
 				began := time.Now()
+				if role == "leader" { // the change whose write hangs would be committed if the disk responded before an election
+					err := harness.TryCreate(c.Context(), c.ClientOf(healthy), harness.Assigned("t", healthy))
+					if !errors.Is(err, kerr.RequestTimedOut) {
+						t.Errorf("the interrupted change: got %v, want REQUEST_TIMED_OUT", err)
+					}
+				}
 				c.CreateFlushed("t", healthy)
 				if time.Since(began) > 4*time.Second {
 					t.Errorf("creating a topic took %v", time.Since(began))
