@@ -95,6 +95,12 @@ var ordinaryPlants = []planted.Fault{
 var racePlants = []planted.Fault{
 	{Name: "log starts are read after the cut", Seed: 42, Symptom: `the processor misses input`, Changes: [][3]string{{"../../backup/create/cut.go", "c.align(tails, window)",
 		"c.align(tails, window)\n\tstarts, _ = r.offsets(ctx, list, source.Start)\n\tfor p, start := range starts {\n\t\tp.cutStart = &start\n\t}"}}},
+	{Name: "a change is forwarded again", Seed: 1, Symptom: `was forwarded again`, Changes: [][3]string{
+		{"../../api/forward.go", "case mayBeProcessed && a.changesMetadata():", "case false:"},
+	}},
+	{Name: "a deposed controller reports a change as not processed", Seed: 1, Symptom: `was executed twice`, Changes: [][3]string{
+		{"../../controller/controller.go", "case v.changes && errors.Is(err, quorum.ErrOutcomeUnknown):", "case false:"},
+	}},
 	{Name: "followers do not flush", Seed: 16, Symptom: `(is lost|lacks committed records)`, Changes: [][3]string{
 		{"../../replica/followersync.go", "_, due := log.FlushDue(w.Offset)", "due := false"},
 	}},

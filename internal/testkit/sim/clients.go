@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"net"
 	"sync/atomic"
@@ -20,10 +21,12 @@ const (
 	retryBackoff    = 100 * time.Millisecond
 )
 
+func (s *simulation) newClientID() string { return fmt.Sprint(clientPrefix, s.serial.Add(1)) }
+
 func (s *simulation) connect(n *node) *peer.Client { return s.connectTo(n.address()) }
 
 func (s *simulation) connectTo(address string) *peer.Client {
-	return peer.New(peer.Options{ClientID: "sim", Timeout: 3 * time.Second, Dial: func(ctx context.Context) (net.Conn, error) {
+	return peer.New(peer.Options{ClientID: s.newClientID(), Timeout: 3 * time.Second, Dial: func(ctx context.Context) (net.Conn, error) {
 		nc, err := s.clients.Dial(ctx, "tcp", address)
 		if err != nil {
 			return nil, err

@@ -56,7 +56,8 @@
 //     Clients must resume, and the cluster must become healthy without an operator (powercut.go).
 //
 // Every 25 ms of virtual time, when all goroutines are blocked, the checker tests the invariants on all brokers
-// (checker.go).
+// (checker.go). A broker may forward a client's change again only after NOT_CONTROLLER, which is checked at each
+// Envelope request. The profile `races` also interrupts changes whose second execution would return an error (once.go).
 //
 // # Time without service
 //

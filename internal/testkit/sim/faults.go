@@ -1,7 +1,9 @@
 package sim
 
 import (
+	"bytes"
 	"context"
+	"encoding/binary"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -103,7 +105,10 @@ func (s *simulation) replay(r request) {
 	ctx, cancel := context.WithTimeout(s.ctx, time.Second)
 	defer cancel()
 	if nc, err := s.clients.Dial(ctx, "tcp", r.address); err == nil {
-		_, _ = nc.Write(r.frame) // it may get lost
+		// The copy is a request of its own, which brokers may forward once more.
+		frame := bytes.Clone(r.frame)
+		binary.BigEndian.PutUint32(frame[8:], uint32(-s.serial.Add(1))) // the correlation ID
+		_, _ = nc.Write(frame)                                          // it may get lost
 		<-ctx.Done()
 		nc.Close()
 	}

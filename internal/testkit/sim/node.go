@@ -43,6 +43,7 @@ type node struct {
 type process struct {
 	*machine.Process
 	traffic   *traffic
+	forwarded *forwardLedger
 	terminate context.CancelFunc
 	broker    atomic.Pointer[broker.Broker] // nil while it starts
 	ended     atomic.Bool
@@ -131,7 +132,7 @@ func (n *node) supervise() {
 
 func (n *node) start() {
 	ctx, terminate := context.WithCancel(context.Background())
-	p, disk := &process{Process: n.NewProcess(), traffic: &n.s.traffic, terminate: terminate}, n.Disk
+	p, disk := &process{Process: n.NewProcess(), traffic: &n.s.traffic, forwarded: &n.s.forwarded, terminate: terminate}, n.Disk
 	n.process = p
 	n.started.Store(p)
 	disk.SetHook(func(op vfs.Op) error { return n.watchDisk(disk, op) })
@@ -220,5 +221,5 @@ func (p *process) Dial(ctx context.Context, network, address string) (net.Conn, 
 	if err != nil {
 		return nil, err
 	}
-	return p.traffic.tap(nc, address), nil
+	return p.traffic.tap(&envelopeTap{Conn: nc, ledger: p.forwarded}, address), nil
 }

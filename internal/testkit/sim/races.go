@@ -31,7 +31,7 @@ func (s *simulation) runRaces() {
 	}
 	for _, phase := range []func(*injection) bool{
 		(*injection).backUpBetweenMarkers, (*injection).repeatISRChanges, (*injection).crashCandidate, (*injection).fetchInEarlierEpoch,
-		(*injection).restartWithoutLeader, (*injection).backUpDuringPurges,
+		(*injection).restartWithoutLeader, (*injection).backUpDuringPurges, (*injection).interruptChanges,
 	} {
 		if !s.awaitTransaction() || !phase(&injection{simulation: s, duration: time.Hour}) || !s.endRace() {
 			return

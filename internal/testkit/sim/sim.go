@@ -92,6 +92,10 @@ type simulation struct {
 	metadata *metadataWatch
 	alarms   falseAlarms
 
+	// Any goroutine may use these.
+	forwarded forwardLedger
+	serial    atomic.Int32 // numbers the clients and the replayed requests
+
 	// The state of tiered storage. bucket is nil without it. Any goroutine may use all but tier.
 	bucket   *bucket
 	expiring expiringLedger
@@ -169,6 +173,7 @@ func Run(seed uint64, o Options, history *slog.Logger) Result {
 	s.plan.flush = s.plan.flush && !o.PowerCut
 	s.plan.lazy = seed%2 == 1
 	s.checker = newChecker(s.plan.lagMax, history)
+	s.forwarded.violate, s.forwarded.executed = s.checker.violate, map[requestID]bool{}
 	if !o.Status && !o.Races {
 		s.plan.tier = drawTierPlan(seed, o)
 	}

@@ -47,13 +47,21 @@ func (h *traffic) tap(nc net.Conn, address string) net.Conn {
 
 // Write implements net.Conn. It relies on package peer writing each request in a single call.
 func (c *tappedConn) Write(b []byte) (int, error) {
-	if len(b) > 8 && int(binary.BigEndian.Uint32(b)) == len(b)-4 {
-		if key := kmsg.Key(binary.BigEndian.Uint16(b[4:])); slices.Contains(repeatable, key) {
-			c.traffic.record(key, request{c.address, bytes.Clone(b)})
-		}
+	if key, ok := keyOf(b); ok && slices.Contains(repeatable, key) {
+		c.traffic.record(key, request{c.address, bytes.Clone(b)})
 	}
 	return c.Conn.Write(b)
 }
+
+// keyOf returns the API of a request. ok is false unless b is one whole frame.
+func keyOf(b []byte) (_ kmsg.Key, ok bool) {
+	if !isWholeFrame(b) {
+		return 0, false
+	}
+	return kmsg.Key(binary.BigEndian.Uint16(b[4:])), true
+}
+
+func isWholeFrame(b []byte) bool { return len(b) > 8 && int(binary.BigEndian.Uint32(b)) == len(b)-4 }
 
 // Close implements net.Conn.
 func (c *tappedConn) Close() error {
