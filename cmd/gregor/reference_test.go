@@ -101,7 +101,7 @@ func TestStraysFlagHasTwoNames(t *testing.T) {
 // jsonForms describes what --json does for each command that has the flag.
 func jsonForms() map[string]string {
 	const record = "´topic´, ´partition´, ´offset´, ´timestamp´ (milliseconds), ´timestampType´, ´leaderEpoch´, ´key´, ´value´ and " +
-		"´headers´. Keys and values are base64 or null, and each header is an array of its name and its value"
+		"´headers´. Keys and values are base64 or null, and each header is an array of its name and its value, unless the name is not UTF-8"
 	tokens := "an array of objects with " + jsonFields[admin.Token]()
 	return map[string]string{
 		"acls explain":    "one object per operation, with " + jsonFields[admin.ACLDecision](),

@@ -12,6 +12,7 @@
 //	testsize, collector       the short and the long size of tests; a garbage collector that runs rarely
 //	bubble, race, cputime     virtual time; race detector support; CPU time for benchmarks
 //	overlong                  requests with a string that is too long for Kafka
+//	recordgen                 records that every copy, export and import must preserve
 //	logtest, metatest         fixtures for logs and for the metadata log
 //	offlinetest, tooltest     fixtures for the offline commands; runs Kafka's tools in the test's process
 //	registrytest, protogen    helpers for the schema registry; a seeded generator of .proto files

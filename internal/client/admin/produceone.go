@@ -20,8 +20,11 @@ func PartitionForKey(key []byte, partitions int) int32 {
 // ProduceOne writes a record to the partition that it names, with acks=all and idempotence, and returns its offset. It
 // creates no topic. If ctx ends first, the record may have been written.
 func (c *Client) ProduceOne(ctx context.Context, r kgo.Record) (offset int64, _ error) {
-	codec := kgo.NoCompression()
-	if len(r.Value) > 64<<10 { // a copy of a compressed record may fit into max.message.bytes only if it is compressed too
+	size, codec := len(r.Key)+len(r.Value), kgo.NoCompression()
+	for _, h := range r.Headers { // a dead letter's stack trace can be its largest part
+		size += len(h.Key) + len(h.Value)
+	}
+	if size > 64<<10 { // a copy of a compressed record may fit into max.message.bytes only if it is compressed too
 		codec = kgo.GzipCompression()
 	}
 	producer, err := kgo.NewClient(append(slices.Clone(c.kafka.Opts()), kgo.RecordPartitioner(kgo.ManualPartitioner()),

@@ -12,7 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/client/admin/records"
 	"github.com/gregor-kafka/gregor/internal/schema"
+	"github.com/gregor-kafka/gregor/internal/testkit/recordgen"
 )
 
 // browserForm returns what a browser would post for a form, after the user has set pairs of name and value.
@@ -90,6 +92,40 @@ func TestReplayWithEdits(t *testing.T) {
 		f.replays(target, large, "value", "edited")
 		if log := f.log.String(); strings.Contains(log, "forged") || !strings.Contains(log, "edited copy of orders-0@") {
 			f.Errorf("the log has the contents of a record, or lacks the edits:\n%s", log)
+		}
+	})
+}
+
+// A replay without edits preserves any record, and so does a download that gregor produce reads.
+func TestReplayAndDownloadPreserveRecords(t *testing.T) {
+	withConsole(t, 1, "", func(f *fixture) {
+		f.createTopic("dlq", 1)
+		f.createTopic("orders", 1)
+		letters := recordgen.Records("dlq")
+		f.produce(letters...)
+		for _, r := range letters {
+			target := urlOf("replay", "topic", "dlq", "partition", 0, "offset", r.Offset)
+			f.applyChange(target, f.page(target).browserForm("to-topic", "orders")).hasStatus(http.StatusOK)
+		}
+		recordgen.Check(f, "replay", recordgen.Consume(f, f.client(kgo.ConsumeTopics("orders"))))
+
+		var downloaded []*kgo.Record
+		for r, err := range (&records.Parser{Input: records.Base64JSON}).Records(strings.NewReader(f.page("download?topic=dlq&order=oldest").body)) {
+			f.must(err)
+			downloaded = append(downloaded, r)
+		}
+		recordgen.Check(f, "download", downloaded)
+	})
+}
+
+// A record that fits its topic only if it is compressed can be replayed, whichever of its parts is large.
+func TestReplayOfCompressedRecord(t *testing.T) {
+	withConsole(t, 1, "", func(f *fixture) {
+		f.createTopic("orders", 1, "max.message.bytes=100000")
+		large := strings.Repeat("\tat Example.method\n", 10_000)
+		for _, r := range []kgo.Record{{Key: []byte(large)}, {Value: []byte(large)}, {Headers: headersOf("stacktrace", large)}} {
+			r.Topic = "orders"
+			f.replays(f.replayOf(r), r)
 		}
 	})
 }

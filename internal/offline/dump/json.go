@@ -3,6 +3,7 @@ package dump
 import (
 	"fmt"
 	"slices"
+	"unicode/utf8"
 
 	"github.com/gregor-kafka/gregor/internal/offline/files"
 	"github.com/gregor-kafka/gregor/internal/offline/schema"
@@ -52,8 +53,7 @@ func (l *logDump) recordJSON(b record.Batch, r *record.Record) {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		dst = append(text.AppendString(append(dst, '['), []byte(h.Key)), ',')
-		dst = append(appendNullable(dst, h.Value), ']')
+		dst = appendHeader(dst, h)
 	}
 	dst = append(dst, ']')
 	if b.IsControl() {
@@ -62,6 +62,21 @@ func (l *logDump) recordJSON(b record.Batch, r *record.Record) {
 		dst = l.appendDecoded(dst, r)
 	}
 	l.out.b = append(dst, '}', '\n')
+}
+
+// appendHeader appends a header as an array of its name and its value. A JSON string cannot hold a name that is not UTF-8,
+// so such a header is an object, as gregor consume prints it.
+func appendHeader(dst []byte, h record.Header) []byte {
+	if utf8.ValidString(h.Key) {
+		dst = append(text.AppendString(append(dst, '['), []byte(h.Key)), ',')
+		return append(appendNullable(dst, h.Value), ']')
+	}
+	dst = schema.AppendBase64(append(dst, `{"key":`...), []byte(h.Key))
+	dst = appendNullable(append(dst, `,"keyEncoding":"base64","value":`...), h.Value)
+	if h.Value != nil {
+		dst = append(dst, `,"valueEncoding":"base64"`...)
+	}
+	return append(dst, '}')
 }
 
 func appendNullable(dst, v []byte) []byte {

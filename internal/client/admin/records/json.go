@@ -38,18 +38,24 @@ func appendHeaders(dst []byte, r *kgo.Record) []byte {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		if name := []byte(h.Key); utf8.Valid(name) { // Kafka defines the name as a string, so it needs no encoding field
-			dst = appendString(append(dst, `{"key":`...), name)
-		} else {
-			dst = appendData(append(dst, '{'), "key", name, encodingBase64)
-		}
-		dst = append(appendData(append(dst, ','), "value", h.Value, encodingOf(h.Value)), '}')
+		dst = appendHeader(dst, h, encodingOf(h.Value))
 	}
 	return append(dst, "]}\n"...)
 }
 
+// appendHeader appends a header as an object whose value has the given encoding.
+func appendHeader(dst []byte, h kgo.RecordHeader, encoding string) []byte {
+	if name := []byte(h.Key); utf8.Valid(name) { // Kafka defines the name as a string, so it needs no encoding field
+		dst = appendString(append(dst, `{"key":`...), name)
+	} else {
+		dst = appendData(append(dst, '{'), "key", name, encodingBase64)
+	}
+	return append(appendData(append(dst, ','), "value", h.Value, encoding), '}')
+}
+
 // AppendBase64JSON appends a record as one line of JSON in which keys, values and header values are base64 or null, and
-// each header is an array of its name and its value.
+// each header is an array of its name and its value. A header whose name is not UTF-8 is an object as in AppendJSON,
+// because a JSON string cannot hold that name.
 func AppendBase64JSON(dst []byte, r *kgo.Record) []byte {
 	dst = appendBase64(append(appendMetadata(dst, r), `,"key":`...), r.Key)
 	dst = appendBase64(append(dst, `,"value":`...), r.Value)
@@ -57,6 +63,10 @@ func AppendBase64JSON(dst []byte, r *kgo.Record) []byte {
 	for i, h := range r.Headers {
 		if i > 0 {
 			dst = append(dst, ',')
+		}
+		if !utf8.ValidString(h.Key) {
+			dst = appendHeader(dst, h, encodingBase64)
+			continue
 		}
 		dst = appendString(append(dst, '['), []byte(h.Key))
 		dst = append(appendBase64(append(dst, ','), h.Value), ']')

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/coordinator/share"
@@ -19,6 +21,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
+	"github.com/gregor-kafka/gregor/internal/testkit/recordgen"
 )
 
 const (
@@ -278,6 +281,34 @@ func TestLargeCopyKeepsItsHeaders(t *testing.T) {
 					t.Errorf("got %d bytes and the headers %q", len(r.Value), r.Headers)
 				}
 			}
+		})
+	}
+}
+
+func TestLettersPreserveRecords(t *testing.T) {
+	for _, codec := range []record.Codec{record.None, record.Zstd} {
+		run(t, nil, func(f *fixture) {
+			f.createTopic("dlq.g", "true")
+			f.set(metadata.ResourceGroup, "g", copyKey, "true")
+			b := record.NewBuilder(record.BuilderOptions{Codec: codec})
+			for i, r := range recordgen.Records("t") {
+				if err := b.Append(recordgen.Stored(r, int64(i))); err != nil {
+					t.Fatal(err)
+				}
+			}
+			f.source = []record.Batch{b.Build()}
+			if err := f.write(0, f.source[0].LastOffset()); err != nil {
+				t.Fatal(err)
+			}
+			var letters []*kgo.Record
+			for _, batch := range f.batches {
+				for r := range batch.Records() {
+					letter := recordgen.Fetched(&r)
+					letter.Headers = letter.Headers[:len(letter.Headers)-6] // the error headers come last
+					letters = append(letters, letter)
+				}
+			}
+			recordgen.Check(t, "dead letters", letters)
 		})
 	}
 }

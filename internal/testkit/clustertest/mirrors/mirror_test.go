@@ -17,6 +17,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster/harness"
+	"github.com/gregor-kafka/gregor/internal/testkit/recordgen"
 )
 
 // This file tests what a mirror copies. mirrorfaults_test.go has accidents at the source, and mirrorpromote_test.go has promotions.
@@ -57,6 +58,16 @@ func TestMirrorCopiesExactly(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestMirrorPreservesRecords(t *testing.T) {
+	harness.WithSites(t, 1, 1, func(source, target *harness.Site) {
+		source.Create("t", 1)
+		source.Must(source.Kafka().ProduceSync(source.Context(), recordgen.Records("t")...).FirstErr())
+		target.MirrorFrom(source, nil)
+		target.AwaitCaughtUp()
+		recordgen.Check(target, "the mirror", recordgen.Consume(target, target.Kafka(kgo.ConsumeTopics("t"))))
+	})
 }
 
 func TestMirroredTopicIsReadOnly(t *testing.T) {
