@@ -40,8 +40,9 @@ fuzz: ## a minute for every decoder (FUZZTIME=10m for longer)
 crash: ## 10,000 random crash points
 	GREGOR_CRASH_POINTS=10000 go test -run=Crash -count=1 -timeout=24h ./internal/storage/segment ./internal/storage/commitlog ./internal/storage/logdir
 
-models: ## random histories of a log that is compacted, against a model (CHECKS=15000); rare faults take thousands
+models: ## random histories of a compacted log and of a consumer group, against models (CHECKS=15000); rare faults take thousands
 	go test ./internal/storage/compaction -run='^TestModel$$' -count=1 -timeout=24h -rapid.checks=$(or $(CHECKS),15000)
+	go test ./internal/coordinator/group -run='^TestConsumerModel$$' -count=1 -v -timeout=24h -rapid.checks=$(or $(CHECKS),15000)
 
 faults: ## faults in log directories (COUNT=10000 SEED=1 ATONCE=2 FIXTURE=kraft FILES=.log,.index; FAULT='...' repeats one run)
 	go test ./internal/testkit/faultdir -run='^TestFaults$$' -count=1 -v -timeout=24h -faults.count=$(or $(COUNT),1000) -faults.seed=$(or $(SEED),1) \

@@ -86,10 +86,13 @@ func (c *counts[K]) keys(yield func(K) bool) {
 	}
 }
 
+// firstEpoch is the epoch and the target epoch of a new group.
+const firstEpoch = 1
+
 // NewGroup returns an empty group that has no records in the log yet.
 func NewGroup(id string) *Group {
 	return &Group{
-		id: id, epochs: epochs{Epoch: 1, TargetEpoch: 1, hashedAt: -1}, members: map[string]*Member{}, resolved: map[string]*Resolved{},
+		id: id, epochs: epochs{Epoch: firstEpoch, TargetEpoch: firstEpoch, hashedAt: -1}, members: map[string]*Member{}, resolved: map[string]*Resolved{},
 		static: map[string]string{},
 	}
 }

@@ -92,3 +92,15 @@ func TestReplayOrderDoesNotMatter(t *testing.T) {
 		slices.Reverse(log)
 	}
 }
+
+// The cleaner overtakes a load, which has read a group that was later deleted and created again. The new group must not
+// inherit the target epoch, because it would compute no assignment until its own epoch is higher.
+func TestReplayOfRecreatedGroupDuringCompaction(t *testing.T) {
+	old, recreated := newRevoking(t), newFixture(t, 3)
+	recreated.send("n", Assignment{}, withPattern("unresolved"))
+	recreated.in.Interval = 1 << 62
+	recreated.resolvePatterns()
+	recreated.wantEpochs(2, 1)
+	loaded := replay(t, append(old.log, compact(append(old.Tombstones(), recreated.log...))...))
+	recreated.want("state after replay", dump(loaded), dump(recreated.Group))
+}

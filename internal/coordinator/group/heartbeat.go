@@ -220,7 +220,7 @@ func (c *consumerGroup) find(id string, instanceID *string) (*consumer.Member, e
 	case m == nil:
 		return nil, ErrUnknownMemberID
 	case m.ID != id && m.Classic != nil:
-		return nil, errOtherMemberID(id, m.ID)
+		return nil, errOtherMemberID(*instanceID, id, m.ID)
 	case m.ID != id:
 		return nil, ErrFencedInstanceID
 	}

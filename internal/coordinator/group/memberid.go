@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"strings"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
@@ -18,7 +19,9 @@ func newID(random io.Reader, now time.Time) string {
 }
 
 // newMemberID generates a member ID that starts with name, which is the client ID or the instance ID.
-func (s *Shard) newMemberID(name string) string { return fmt.Sprintf("%.1000s-%s", name, s.newID()) }
+func (s *Shard) newMemberID(name string) string { return memberIDPrefix(name) + s.newID() }
+
+func memberIDPrefix(name string) string { return fmt.Sprintf("%.1000s-", name) }
 
 // idTime matches the result of newID at the end of a member ID, and captures its time, which sorts as text.
 var idTime = regexp.MustCompile(`([0-9a-f]{8}-[0-9a-f]{4})-7[0-9a-f]{3}-[0-9a-f]{4}-[0-9a-f]{12}$`)
@@ -27,10 +30,11 @@ var idTime = regexp.MustCompile(`([0-9a-f]{8}-[0-9a-f]{4})-7[0-9a-f]{3}-[0-9a-f]
 //
 // The sender has usually been replaced, and must stop. But a member that restarts during a rebalance gets its ID before
 // that is written, so the next coordinator may load the predecessor. The later ID then only has to join again.
-func errOtherMemberID(sender, owner string) error {
+func errOtherMemberID(instanceID, sender, owner string) error {
 	senderTime := idTime.FindStringSubmatch(sender)
 	ownerTime := idTime.FindStringSubmatch(owner)
-	if senderTime != nil && ownerTime != nil && senderTime[1] > ownerTime[1] {
+	isLater := senderTime != nil && ownerTime != nil && senderTime[1] > ownerTime[1]
+	if isLater && strings.HasPrefix(sender, memberIDPrefix(instanceID)) {
 		return ErrUnknownMemberID
 	}
 	return ErrFencedInstanceID

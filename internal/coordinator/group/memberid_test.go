@@ -9,7 +9,7 @@ import (
 func TestErrOtherMemberID(t *testing.T) {
 	f := func(sender, owner string, want error) {
 		t.Helper()
-		if got := errOtherMemberID(sender, owner); got != want {
+		if got := errOtherMemberID("i", sender, owner); got != want {
 			t.Errorf("sender %s, owner %s: got %v, want %v", sender, owner, got, want)
 		}
 	}
@@ -21,5 +21,6 @@ func TestErrOtherMemberID(t *testing.T) {
 	f(at(1<<16), at(1)[2:], ErrUnknownMemberID)
 	f(at(0), ofKafka, ErrFencedInstanceID)
 	f(ofKafka, at(0), ErrFencedInstanceID)
+	f("other"+at(1), at(0), ErrFencedInstanceID)
 	f("", at(0), ErrFencedInstanceID)
 }

@@ -228,7 +228,7 @@ func (g *group) validateMember(memberID string, instanceID *string) (*member, er
 	case owner == nil:
 		return nil, ErrUnknownMemberID
 	case owner != m:
-		return nil, errOtherMemberID(memberID, owner.id)
+		return nil, errOtherMemberID(*instanceID, memberID, owner.id)
 	}
 	return m, nil
 }
