@@ -66,6 +66,9 @@ func (g *shareScenario) beat(a *actor) string {
 	}
 	if req.MemberEpoch == 0 {
 		g.initialize()
+		if m := g.member(a.name); m != nil && req.RackID == nil { // without a rack, Kafka keeps the previous one and gregor none
+			req.RackID = m.RackID
+		}
 	}
 	resp := call[*kmsg.ShareGroupHeartbeatResponse](g.target, 1, req)
 	if resp.ErrorCode == 0 {

@@ -133,7 +133,7 @@ func (g *streamsScenario) beat(m *streamsMember) string {
 		if g.group.State == "Stable" || g.group.State == "Reconciling" { // Kafka fails on an endpoint while source topics are missing
 			req.UserEndpoint = mostly(g.target, &kmsg.StreamsGroupHeartbeatRequestUserEndpoint{Host: m.name + ".invalid", Port: 80}, nil)
 		}
-		req.ClientTags = pick(g.target, nil, []kmsg.StreamsGroupHeartbeatRequestClientTag{{Key: "zone", Value: m.name}})
+		req.ClientTags = []kmsg.StreamsGroupHeartbeatRequestClientTag{{Key: "zone", Value: m.name}}[:g.IntN(2)]
 	} else if g.IntN(3) > 0 {
 		none := []kmsg.TaskIDs{}
 		req.ActiveTasks, req.StandbyTasks, req.WarmupTasks = append(none, m.tasks.ActiveTasks...), append(none, m.tasks.StandbyTasks...), none

@@ -226,6 +226,22 @@ func TestShareMembership(t *testing.T) {
 	})
 }
 
+func TestShareJoinStatesTheWholeMember(t *testing.T) {
+	runShare(t, func(f *shareFixture) {
+		wantRack := func(want string) {
+			t.Helper()
+			if got := orBlank(f.c.DescribeShare(f.Context(), "g").Members[0].Rack); got != want {
+				t.Errorf("got rack %q, want %q", got, want)
+			}
+		}
+		f.wantErr(f.c.ShareHeartbeat(f.Context(), &ShareHeartbeatRequest{Group: "g", MemberID: "a", Rack: new("east"), Topics: []string{"t"}}).Err, nil)
+		f.wantBeat("a", 2, "2 5s")
+		wantRack("east")
+		f.wantBeat("a", 0, "2 5s [0 1]")
+		wantRack("")
+	})
+}
+
 // A retry has a new state epoch, and does not treat the partitions that failed as new ones, which start at 0.
 func TestShareInitializationIsRetried(t *testing.T) {
 	runShare(t, func(f *shareFixture) {

@@ -22,8 +22,8 @@ const (
 	shareIntervalMin = 100 * time.Millisecond
 )
 
-// A ShareHeartbeatRequest is a ShareGroupHeartbeat request. A nil field is unchanged since the previous heartbeat. The
-// shard retains the request's strings.
+// A ShareHeartbeatRequest is a ShareGroupHeartbeat request. A nil field is unchanged since the previous heartbeat, and
+// in a join it means none. The shard retains the request's strings.
 type ShareHeartbeatRequest struct {
 	Group      string
 	MemberID   string
@@ -50,6 +50,18 @@ func (r *ShareHeartbeatRequest) invalidReason() string {
 		return "the member epoch must be -1 or greater"
 	}
 	return ""
+}
+
+// applyTo returns the member metadata m, updated with the fields that the request sets. A join states the whole member.
+func (r *ShareHeartbeatRequest) applyTo(m sharegroup.Metadata) sharegroup.Metadata {
+	if r.Epoch == consumer.EpochJoin {
+		m = sharegroup.Metadata{}
+	}
+	m.Rack, m.ClientID, m.ClientHost = cmp.Or(r.Rack, m.Rack), r.ClientID, r.ClientHost
+	if r.Topics != nil {
+		m.Topics = consumer.TopicSet(r.Topics)
+	}
+	return m
 }
 
 // A shareReply is the response to a heartbeat, unless wait is set. The heartbeat must then be repeated once wait is
@@ -130,11 +142,7 @@ func (s *Shard) shareHeartbeat(step *coordinator.Step, r *ShareHeartbeatRequest,
 // applyShareHeartbeat handles a valid heartbeat of a member whose state was before.
 func (s *Shard) applyShareHeartbeat(step *coordinator.Step, change shareChange, before *sharegroup.Member, r *ShareHeartbeatRequest, mayWait bool, reply func(shareReply)) {
 	sg, settings := change.sg, s.o.ShareSettings(r.Group)
-	updated := sharegroup.Metadata{Rack: cmp.Or(r.Rack, before.Rack), ClientID: r.ClientID, ClientHost: r.ClientHost, Topics: before.Topics}
-	if r.Topics != nil {
-		updated.Topics = consumer.TopicSet(r.Topics)
-	}
-	change.Subscribe(r.MemberID, updated)
+	change.Subscribe(r.MemberID, r.applyTo(before.Metadata))
 	initialize := s.maybeInitialize(step, change)
 
 	var resp shareReply

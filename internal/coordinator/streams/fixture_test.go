@@ -163,6 +163,11 @@ func (f *fixture) fence(id string) {
 	_ = f.change(func(c *Change) error { c.Fence("test", f.Member(id)); return nil })
 }
 
+func (f *fixture) leaveStatic(id string) {
+	f.t.Helper()
+	_ = f.change(func(c *Change) error { c.LeaveStatic(f.Member(id)); return nil })
+}
+
 // keyTypes returns the types of the records that the latest change wrote.
 func (f *fixture) keyTypes() (types []int16) {
 	for _, r := range f.written {

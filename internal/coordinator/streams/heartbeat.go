@@ -12,8 +12,8 @@ import (
 // that exceeds the limit is dropped and not rejected.
 const maxOffsets = 4 * MaxTasks
 
-// A Heartbeat is a StreamsGroupHeartbeat request. A nil field is unchanged since the previous heartbeat. The group
-// retains the request's strings and slices.
+// A Heartbeat is a StreamsGroupHeartbeat request. A nil field is unchanged since the previous heartbeat, and in a join it
+// means none. The group retains the request's strings and slices.
 type Heartbeat struct {
 	MemberID            string
 	Epoch               int32
@@ -108,17 +108,19 @@ func (h *Heartbeat) Texts() []string {
 
 func compareKeys(a, b KeyValue) int { return strings.Compare(a.Key, b.Key) }
 
-// applyTo returns the member metadata m, updated with the fields that the request sets.
+// applyTo returns the member metadata m, updated with the fields that the request sets. A join states the whole member,
+// so that a restarted static member keeps nothing of its previous configuration (KAFKA-21212).
 func (h *Heartbeat) applyTo(m Metadata) *Metadata {
+	if h.Epoch == EpochJoin {
+		m = Metadata{}
+	}
 	m.ClientID, m.ClientHost = h.ClientID, h.ClientHost
 	m.InstanceID, m.Rack = cmp.Or(h.InstanceID, m.InstanceID), cmp.Or(h.Rack, m.Rack)
 	m.RebalanceTimeout, m.ProcessID = *cmp.Or(h.RebalanceTimeout, &m.RebalanceTimeout), *cmp.Or(h.ProcessID, &m.ProcessID)
 	if h.Topology != nil {
 		m.TopologyEpoch = h.Topology.Epoch
 	}
-	if h.Endpoint != nil || h.Epoch == EpochJoin {
-		m.Endpoint = h.Endpoint
-	}
+	m.Endpoint = cmp.Or(h.Endpoint, m.Endpoint)
 	if h.Tags != nil {
 		m.Tags = h.Tags
 	}
@@ -265,12 +267,13 @@ func (c *Change) refresh() (reason string) {
 
 // storeOffsets keeps the task offsets that a heartbeat reports for the subtopologies of the group.
 func (c *Change) storeOffsets(h *Heartbeat) {
-	if h.Offsets == nil && h.EndOffsets == nil {
+	joins := h.Epoch == EpochJoin
+	if !joins && h.Offsets == nil && h.EndOffsets == nil {
 		return
 	}
 	m, room := *c.g.members[h.MemberID], maxOffsets-c.g.offsets
 	store := func(stored *[]TaskOffset, reported []TaskOffset) {
-		if reported == nil {
+		if !joins && reported == nil {
 			return
 		}
 		room += len(*stored)

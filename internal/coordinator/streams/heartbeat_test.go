@@ -74,7 +74,7 @@ func TestStaticMemberRestartsWithoutRebalance(t *testing.T) {
 	h := joining("a", "p", stateful())
 	h.InstanceID = new("i")
 	f.send(h)
-	_ = f.change(func(c *Change) error { c.LeaveStatic(f.Member("a")); return nil })
+	f.leaveStatic("a")
 	h.MemberID, h.ClientHost = "a2", "other"
 	r := f.send(h)
 	f.want("result", []any{f.Epoch, r.Member.Epoch, show(r.Member.Assigned), f.keyTypes()}, "[2 2 0_0 0_1 [22 21 19 19 21 22 19 22]]")

@@ -26,7 +26,7 @@ func TestKAFKA21306(t *testing.T) {
 	h.InstanceID = new("i")
 	f.send(h)
 	f.want("standby", show(f.send(joining("b", "q", stateful())).Member.Assigned), "s0_0")
-	_ = f.change(func(c *Change) error { c.LeaveStatic(f.Member("a")); return nil })
+	f.leaveStatic("a")
 	h.MemberID, h.ProcessID = "a2", new("q")
 	f.send(h)
 	for range 3 {
@@ -47,4 +47,19 @@ func TestKAFKA21255(t *testing.T) {
 		f.want("response", []any{r.Member.Epoch == a.Epoch, r.SendTasks, len(r.Member.Assigned)}, "[true true 1]")
 	}
 	f.want("tasks after the member has them", f.beat("a").SendTasks, false)
+}
+
+// A static member restarts without any of the optional settings of its predecessor.
+func TestKAFKA21212(t *testing.T) {
+	f := newFixture(t, sizes{"in": 1, "log": 1})
+	bare := joining("a2", "p", stateful())
+	bare.InstanceID = new("i")
+	full := bare
+	full.MemberID, full.Rack, full.Endpoint, full.Tags = "a", new("east"), &Endpoint{"host", 80}, []KeyValue{{"zone", "1"}}
+	full.Offsets, full.EndOffsets = []TaskOffset{{Task{"0", 0}, 1}}, []TaskOffset{{Task{"0", 0}, 2}}
+	f.send(full)
+	f.want("rack after a heartbeat without one", *f.beat("a").Member.Rack, "east")
+	f.leaveStatic("a")
+	m := f.send(bare).Member
+	f.want("settings", []any{m.Rack, m.Endpoint, m.Tags, m.Offsets, m.EndOffsets}, "[<nil> <nil> [] [] []]")
 }
