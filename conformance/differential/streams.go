@@ -97,7 +97,12 @@ func (g *streamsScenario) describe() string {
 	text := g.render(g.group, "Members", "AuthorizedOperations")
 	var members []string
 	for _, m := range g.group.Members {
-		members = append(members, g.render(m, "Assignment", "TargetAssignment", "ClientID")+" has="+countTasks(m.Assignment)+" target="+countTasks(m.TargetAssignment))
+		line := g.render(m, "Assignment", "TargetAssignment", "ClientID") + " target=" + countTasks(m.TargetAssignment)
+		mayBeRevoking := m.MemberEpoch > 0 && m.MemberEpoch < g.group.AssignmentEpoch // Kafka 4.4.0 omits those tasks (KAFKA-21182)
+		if !mayBeRevoking {
+			line += " has=" + countTasks(m.Assignment)
+		}
+		members = append(members, line)
 	}
 	slices.Sort(members)
 	return fmt.Sprint(text, members)

@@ -60,7 +60,7 @@ func (s *Server) streamsGroupDescribe(ctx context.Context, r *Request, req *kmsg
 func streamsEntries(d group.StreamsDescription) int {
 	n := len(d.TopologyDescription) / 8
 	for _, m := range d.Members {
-		n += 2 + len(m.Tags) + (len(m.Assigned)+len(m.Target)+len(m.Offsets)+len(m.EndOffsets))/4
+		n += 2 + len(m.Tags) + (len(m.Assigned)+len(m.Revoking)+len(m.Target)+len(m.Offsets)+len(m.EndOffsets))/4
 	}
 	if d.Topology != nil {
 		for _, s := range d.Topology.Subtopologies {
@@ -100,7 +100,7 @@ func describeStreamsMember(m *streams.Member) kmsg.StreamsGroupDescribeResponseG
 	d := kmsg.StreamsGroupDescribeResponseGroupMember{
 		MemberID: m.ID, MemberEpoch: m.Epoch, InstanceID: m.InstanceID, RackID: m.Rack, ClientID: m.ClientID, ClientHost: m.ClientHost,
 		TopologyEpoch: m.TopologyEpoch, ProcessID: m.ProcessID, TaskOffsets: mapList(m.Offsets, offset), TaskEndOffsets: mapList(m.EndOffsets, offset),
-		Assignment: streamsAssignment(m.Assigned), TargetAssignment: streamsAssignment(m.Target),
+		Assignment: streamsAssignment(m.Held()), TargetAssignment: streamsAssignment(m.Target),
 	}
 	for _, tag := range m.Tags {
 		d.ClientTags = append(d.ClientTags, kmsg.StreamsGroupDescribeResponseGroupMemberClientTag{Key: tag.Key, Value: tag.Value})

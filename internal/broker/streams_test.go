@@ -188,6 +188,9 @@ func TestStreamsMemberTimeouts(t *testing.T) {
 		e, err := l.coordinators.Groups.Explain(l.Context(), "g")
 		l.Must(err)
 		l.wantText("has not revoked 1 tasks", e.Holdups)
+		if shown := l.describeStreams().Members[0].Assignment.ActiveTasks; len(shown) != 2 { // KAFKA-21182
+			t.Errorf("the member that is revoking one of its two tasks is described with %v", shown)
+		}
 		time.Sleep(6 * time.Second)
 		l.wantStreams("epoch 2", streamsBeat("a2", 2))
 		time.Sleep(6 * time.Second)

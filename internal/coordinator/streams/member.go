@@ -91,6 +91,9 @@ func (c *Current) equal(o *Current) bool {
 		slices.Equal(c.Assigned, o.Assigned) && slices.Equal(c.Revoking, o.Revoking)
 }
 
+// Held returns the tasks that the member may be running: those assigned to it, and those that it has not revoked yet.
+func (c *Current) Held() Tasks { return slices.Concat(c.Assigned, c.Revoking).Sorted() }
+
 // Accepts reports whether a heartbeat with the given epoch, other than EpochJoin, is valid for the member. The previous
 // epoch is accepted because a response may have been lost, but only if the client reports its tasks (owned is not nil)
 // and all of them are still assigned to it.
