@@ -147,6 +147,10 @@ func (g *streamsScenario) beat(m *streamsMember) string {
 	req.ShutdownApplication = g.IntN(60) == 0 && len(g.group.Members) > 0 // Kafka forgets the request of a group's first member
 	mistake := g.spoil(req)
 	resp := call[*kmsg.StreamsGroupHeartbeatResponse](g.target, mostly[int16](g.target, 1, 0), req)
+	keepsTopologyEpoch := req.Topology != nil && g.group.Topology != nil && req.Topology.Epoch == g.group.Topology.Epoch
+	if keepsTopologyEpoch && resp.ErrorCode == kerr.StreamsInvalidTopologyEpoch.Code {
+		resp.ErrorCode = kerr.InvalidRequest.Code // as Kafka 4.4.0 responds (KAFKA-21370)
+	}
 	omit := []string{"Group", "Topology", "ActiveTasks", "StandbyTasks", "WarmupTasks", "ActivePartitions", "StandbyPartitions"}
 	text := fmt.Sprintf("beat %s %s owned=%t: %s", mistake, g.render(req, omit...), req.ActiveTasks != nil, g.render(resp, omit...))
 	if resp.ErrorCode == kerr.UnreleasedInstanceID.Code && req.MemberID == m.id { // gregor lets a static member repeat its join

@@ -176,6 +176,7 @@ func TestStreamsMemberTimeouts(t *testing.T) {
 		}
 		l.wantStreams("epoch 2 tasks [0] tasks [0]", join("a", "i"))
 		l.wantStreams("error 111", join("a2", "i"))
+		l.wantStreams("error 131", streamsJoin("x")) // another topology
 		leave := streamsBeat("a", -2)
 		leave.InstanceID = new("i")
 		l.wantStreams("epoch -2", leave)
@@ -261,7 +262,9 @@ func TestTopologyDescription(t *testing.T) {
 		l.wantText("true false", fmt.Sprint(requested(streamsJoin("a")), requested(streamsJoin("b"))))
 		l.wantText("UNKNOWN_MEMBER_ID", l.pushDescription("c", 3))
 		l.wantText("INVALID_REQUEST", l.pushDescription("a", 4))
-		update := &kmsg.StreamsGroupTopologyDescriptionUpdateRequest{Group: "g", MemberID: "a"}
+		update := &kmsg.StreamsGroupTopologyDescriptionUpdateRequest{Group: "g", MemberID: "a", TopologyEpoch: 1}
+		l.wantText("131", call[*kmsg.StreamsGroupTopologyDescriptionUpdateResponse](l.wire(), 0, update).ErrorCode)
+		update.TopologyEpoch = 0
 		update.TopologyDescription.Subtopologies = []kmsg.TopologyDescriptionSubtopology{{SubtopologyID: overlong.Placeholder}}
 		l.wantText("42", call[*kmsg.StreamsGroupTopologyDescriptionUpdateResponse](l.wire(), 0, overlong.Request(update, strings.Repeat("s", 1<<15))).ErrorCode)
 		l.Must(l.pushDescription("a", 3))

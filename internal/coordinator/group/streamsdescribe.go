@@ -92,7 +92,7 @@ func (s *Shard) setTopologyDescription(g *group, memberID string, topologyEpoch 
 	case sg.Member(memberID) == nil:
 		return ErrUnknownMemberID
 	case sg.Topology == nil || sg.Topology.Epoch != topologyEpoch:
-		return fmt.Errorf("%w: %d is not the topology epoch of the group", ErrInvalidRequest, topologyEpoch)
+		return fmt.Errorf("%w: %d is not the topology epoch of the group", streams.ErrInvalidTopologyEpoch, topologyEpoch)
 	case len(encoded) > descriptionMax:
 		sg.description.tooLarge = true
 		return fmt.Errorf("%w: it has %d bytes, and the limit is %d", ErrDescriptionNotStored, len(encoded), descriptionMax)

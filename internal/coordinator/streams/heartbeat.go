@@ -218,14 +218,18 @@ func (c *Change) updateMember(before *Member, h *Heartbeat) (reason string) {
 
 // setTopology stores the topology of the first member, and checks those of later members against it. t may be nil.
 func (c *Change) setTopology(t *Topology) error {
+	const remedy = "delete the group, or use a new application.id"
 	switch stored := c.g.Topology; {
 	case stored == nil && t == nil:
 		return invalidRequest("the group has no topology; the member must rejoin")
 	case stored == nil:
 		c.g.Topology = t
 		c.write(keyTopology.of(c.g.id), t.value())
-	case t != nil && t.Epoch >= stored.Epoch && !t.equal(stored):
-		return invalidRequest("the topology differs from that of the group, and topology updates are not supported; delete the group, or use a new application.id")
+	case t == nil, t.Epoch < stored.Epoch: // a member with an older topology gets the status StaleTopology
+	case t.Epoch > stored.Epoch:
+		return invalidRequest("topology updates are not supported; %s", remedy)
+	case !t.equal(stored):
+		return fmt.Errorf("%w: the group has a different topology with epoch %d; %s", ErrInvalidTopologyEpoch, t.Epoch, remedy)
 	}
 	return nil
 }

@@ -133,7 +133,6 @@ func TestRejectedHeartbeats(t *testing.T) {
 	for i, edit := range []func(*Heartbeat){
 		func(h *Heartbeat) { h.MemberID = " " },
 		func(h *Heartbeat) { h.Topology = nil },
-		func(h *Heartbeat) { h.Topology = wordCount() },
 		func(h *Heartbeat) { h.Topology = NewTopology(1, stateful().Subtopologies) },
 		func(h *Heartbeat) { h.Owned = nil },
 		func(h *Heartbeat) { h.Epoch = 2 },

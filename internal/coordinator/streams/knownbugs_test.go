@@ -15,7 +15,7 @@ func TestKAFKA21302(t *testing.T) {
 	}
 	f.want("first member", join("x", []int16{0, 1}, []int16{2, 3}), nil)
 	f.want("other order", join("y", []int16{3, 2}, []int16{1, 0}), nil)
-	f.want("other groups", errors.Is(join("z", []int16{0, 2}, []int16{1, 3}), ErrInvalidRequest), true)
+	f.want("other groups", errors.Is(join("z", []int16{0, 2}, []int16{1, 3}), ErrInvalidTopologyEpoch), true)
 }
 
 // A static member returns in a process whose other thread has the standby of the member's active task, and the reverse.
@@ -62,4 +62,18 @@ func TestKAFKA21212(t *testing.T) {
 	f.leaveStatic("a")
 	m := f.send(bare).Member
 	f.want("settings", []any{m.Rack, m.Endpoint, m.Tags, m.Offsets, m.EndOffsets}, "[<nil> <nil> [] [] []]")
+}
+
+// A static member restarts with another topology at the same epoch. The rejection leaves its tasks reserved (KAFKA-21515).
+func TestKAFKA21370(t *testing.T) {
+	f := newFixture(t, sizes{"in": 2, "log": 2})
+	h := joining("a", "p", stateful())
+	h.InstanceID = new("i")
+	f.send(h)
+	f.leaveStatic("a")
+	h.MemberID, h.Topology = "a2", wordCount()
+	_, err := f.try(h)
+	f.want("rejected", errors.Is(err, ErrInvalidTopologyEpoch), true)
+	h.MemberID, h.Topology = "a3", stateful()
+	f.want("tasks with the group's topology", show(f.send(h).Member.Assigned), "0_0 0_1")
 }

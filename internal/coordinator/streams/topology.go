@@ -23,8 +23,9 @@ const (
 
 // Errors that reject a heartbeat, named after Kafka's error codes.
 var (
-	ErrInvalidTopology = errors.New("the topology is invalid")
-	ErrInvalidRequest  = errors.New("the request is invalid")
+	ErrInvalidTopology      = errors.New("the topology is invalid")
+	ErrInvalidTopologyEpoch = errors.New("the topology epoch is invalid")
+	ErrInvalidRequest       = errors.New("the request is invalid")
 )
 
 func invalidTopology(format string, args ...any) error {

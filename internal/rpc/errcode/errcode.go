@@ -115,6 +115,7 @@ var codes = []struct {
 	{group.ErrDescriptionsDisabled, kerr.UnsupportedVersion, nil},
 	{group.ErrDescriptionNotStored, kerr.StreamsTopologyDescriptionUpdateFailed, nil},
 	{streams.ErrInvalidTopology, kerr.StreamsInvalidTopology, nil},
+	{streams.ErrInvalidTopologyEpoch, kerr.StreamsInvalidTopologyEpoch, nil},
 	{streams.ErrInvalidRequest, kerr.InvalidRequest, nil},
 	{txn.ErrInvalidID, kerr.InvalidRequest, nil},
 	{txn.ErrInvalidTimeout, kerr.InvalidTransactionTimeout, nil},
