@@ -178,45 +178,44 @@ func repartitionCounts(order []*Subtopology, existing partitionCounts) (map[stri
 // copartition changes counts so that the topics of each copartition group have the same partition count. It returns a
 // status if source topics or fixed counts make that impossible.
 func copartition(order []*Subtopology, counts map[string]int32, count partitionCounts) *Status {
-	repartition, fixed, fixedCounts := map[string]bool{}, map[string]bool{}, map[int32]bool{}
-	var fixedCount int32
+	isRepartition, isFixed := map[string]bool{}, map[string]bool{}
 	for _, s := range order {
 		for _, r := range s.RepartitionSources {
-			repartition[r.Name] = true
-			if r.Partitions != 0 {
-				fixedCount = count(r.Name)
-				fixed[r.Name], fixedCounts[fixedCount] = true, true
-			}
+			isRepartition[r.Name] = true
+			isFixed[r.Name] = isFixed[r.Name] || r.Partitions != 0
 		}
 	}
 	for _, s := range order {
 		for _, g := range s.Copartitioned {
-			var internal, external []string
+			var internal, external, fixed []string
 			for _, name := range g.topics(s) {
-				if repartition[name] {
+				if isRepartition[name] {
 					internal = append(internal, name)
 				} else {
 					external = append(external, name)
 				}
+				if isFixed[name] {
+					fixed = append(fixed, name)
+				}
+			}
+			// The source topics decide, or else the group's fixed repartition topics, or else its largest topic.
+			deciding := external
+			if deciding == nil {
+				deciding = fixed
 			}
 			var n int32
-			switch {
-			case external != nil:
-				n = count(external[0])
-				if slices.ContainsFunc(external, func(name string) bool { return count(name) != n }) {
-					return differentCounts(external, count)
-				}
-			case internal != nil && len(fixedCounts) > 1: // Kafka compares all fixed counts, also those outside the group
-				return differentCounts(sortedSet(maps.Keys(fixed)), count)
-			case len(fixedCounts) == 1:
-				n = fixedCount
-			default:
+			if deciding != nil {
+				n = count(deciding[0])
+			} else {
 				for _, name := range internal {
 					n = max(n, count(name))
 				}
 			}
+			if slices.ContainsFunc(deciding, func(name string) bool { return count(name) != n }) {
+				return differentCounts(deciding, count)
+			}
 			for _, name := range internal {
-				if fixed[name] && count(name) != n {
+				if isFixed[name] && count(name) != n {
 					return incorrectlyPartitioned("Number of partitions [%d] of repartition topic [%s] doesn't match number of partitions [%d] of the source topic.", count(name), name, n)
 				}
 				counts[name] = n

@@ -2,6 +2,7 @@ package streams
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 )
 
@@ -76,4 +77,31 @@ func TestKAFKA21370(t *testing.T) {
 	f.want("rejected", errors.Is(err, ErrInvalidTopologyEpoch), true)
 	h.MemberID, h.Topology = "a3", stateful()
 	f.want("tasks with the group's topology", show(f.send(h).Member.Assigned), "0_0 0_1")
+}
+
+// Repartition topics with a fixed partition count affect only their own copartition group.
+func TestCopartitioningIgnoresOtherFixedTopics(t *testing.T) {
+	f := func(want string, existing sizes, joined, unrelated []InternalTopic) {
+		t.Helper()
+		c, err := NewTopology(0, []Subtopology{
+			{ID: "0", Sources: []string{"in"}, RepartitionSinks: []string{"a", "b", "x", "y"}},
+			{ID: "1", RepartitionSources: joined, Copartitioned: []CopartitionGroup{{RepartitionSources: []int16{0, 1}}}},
+			{ID: "2", RepartitionSources: unrelated},
+		}).configure(existing.count)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := fmt.Sprint(c.tasks["1"], " tasks, status ", c.problem.Code); got != want {
+			t.Errorf("got %s, want %s: %s", got, want, c.problem.Detail)
+		}
+	}
+	fixed := func(name string, partitions int32) InternalTopic {
+		return InternalTopic{Name: name, Partitions: partitions}
+	}
+	in, one, two := sizes{"in": 8}, []InternalTopic{fixed("x", 2)}, []InternalTopic{fixed("x", 2), fixed("y", 3)}
+	f("8 tasks, status 3", in, internal("a", "b"), one)
+	f("8 tasks, status 3", in, internal("a", "b"), two)
+	f("5 tasks, status 3", in, []InternalTopic{fixed("a", 5), {Name: "b"}}, two)
+	f("0 tasks, status 2", in, []InternalTopic{fixed("a", 5), fixed("b", 6)}, one)
+	f("2 tasks, status 3", sizes{"in": 8, "a": 2, "b": 2}, internal("a", "b"), one) // as Kafka 4.4.0 creates them
 }
