@@ -47,11 +47,14 @@ func (s *slot) runsOn(p *process) bool {
 	return slices.ContainsFunc(s.holders, func(w *worker) bool { return w.process == p })
 }
 
-// bestCandidate returns the first candidate whose process does not have the task yet, unless a later one is less loaded
-// both as a member and as a process. It returns nil if there is none.
-func (s *slot) bestCandidate() (best *worker) {
+// fits reports whether w is below its share, and its process has no copy of the task yet.
+func (s *slot) fits(w *worker, q *quota) bool { return w.tasks < q.share() && !s.runsOn(w.process) }
+
+// bestCandidate returns the first candidate that fits, unless a later one is less loaded both as a member and as a
+// process. It returns nil if there is none.
+func (s *slot) bestCandidate(q *quota) (best *worker) {
 	for _, c := range s.candidates {
-		if !s.runsOn(c.process) && (best == nil || c.tasks < best.tasks && c.process.compareLoad(best.process) < 0) {
+		if s.fits(c.worker, q) && (best == nil || c.tasks < best.tasks && c.process.compareLoad(best.process) < 0) {
 			best = c.worker
 		}
 	}
@@ -167,9 +170,9 @@ func (a *assignor) give(s *slot, w *worker) {
 	s.holders = append(s.holders, w)
 }
 
-// offer gives a copy of a task to w, which may be nil, if w is below its share and its process has no other copy.
+// offer gives a copy of a task to w, which may be nil, if it fits.
 func (a *assignor) offer(s *slot, w *worker, q *quota) bool {
-	if w == nil || w.tasks >= q.share() || s.runsOn(w.process) {
+	if w == nil || !s.fits(w, q) {
 		return false
 	}
 	a.give(s, w)
@@ -182,7 +185,7 @@ func (a *assignor) assignActive(byPartition []*slot) {
 	}
 	for _, s := range byPartition {
 		if len(s.holders) == 0 {
-			a.offer(s, s.bestCandidate(), &a.active)
+			a.offer(s, s.bestCandidate(&a.active), &a.active)
 		}
 	}
 	fill := a.filler()
@@ -194,7 +197,7 @@ func (a *assignor) assignActive(byPartition []*slot) {
 func (a *assignor) assignStandbys(byPartition []*slot, standbys int) {
 	for _, s := range slices.Backward(byPartition) {
 		for s.stateful && len(s.holders) <= standbys {
-			if !a.offer(s, s.previous, &a.total) && !a.offer(s, s.bestCandidate(), &a.total) {
+			if !a.offer(s, s.previous, &a.total) && !a.offer(s, s.bestCandidate(&a.total), &a.total) {
 				break
 			}
 		}

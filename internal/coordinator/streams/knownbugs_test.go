@@ -105,3 +105,15 @@ func TestCopartitioningIgnoresOtherFixedTopics(t *testing.T) {
 	f("0 tasks, status 2", in, []InternalTopic{fixed("a", 5), fixed("b", 6)}, one)
 	f("2 tasks, status 3", sizes{"in": 8, "a": 2, "b": 2}, internal("a", "b"), one) // as Kafka 4.4.0 creates them
 }
+
+// The first member with a task's state has reached its share. The task goes to the second, although its process is as busy.
+func TestKAFKA21167(t *testing.T) {
+	topology, tasks := application(0, 4)
+	full, sibling, free, other := thread(0), thread(0), thread(1), thread(1)
+	full.Assigned = Tasks{}.With(Active, "1", []int32{0}).With(Standby, "1", []int32{2})
+	other.Assigned = Tasks{}.With(Active, "1", []int32{1})
+	free.Assigned = Tasks{}.With(Standby, "1", []int32{2})
+	if got := show(assign(topology, tasks, []*Member{full, sibling, free, other}, 0)[2]); got != "1_2" {
+		t.Errorf("the member that has the state of task 1_2 gets %s", got)
+	}
+}
