@@ -188,7 +188,7 @@ func (g *streamsScenario) spoil(req *kmsg.StreamsGroupHeartbeatRequest) string {
 		req.ActiveTasks, req.StandbyTasks = []kmsg.TaskIDs{}, nil
 		return "some task lists"
 	case 4:
-		req.ActiveTasks = []kmsg.TaskIDs{pick(g.target, kmsg.TaskIDs{SubtopologyID: "9", Partitions: []int32{0}}, kmsg.TaskIDs{SubtopologyID: "0", Partitions: []int32{partitions}})}
+		req.ActiveTasks = []kmsg.TaskIDs{pick(g.target, kmsg.TaskIDs{SubtopologyID: "9", Partitions: []int32{0}}, kmsg.TaskIDs{SubtopologyID: "0", Partitions: []int32{-1}})}
 		return "unknown task"
 	case 5:
 		req.Topology = pick(g.target, nil, g.topology())

@@ -301,14 +301,15 @@ func (c *configuration) findMissing(order []*Subtopology, existing partitionCoun
 	return &Status{MissingInternalTopics, "Internal topics are missing: " + summarize(names)}
 }
 
-// checkTasks returns an error if a member reports a task that the topology does not have.
+// checkTasks returns an error if a member reports a task that the topology can never have had. A partition beyond the
+// number of tasks is valid, because the member may have got that task before a topic was recreated with fewer partitions.
 func (c *configuration) checkTasks(owned Tasks) error {
 	for _, t := range owned {
-		switch n, ok := c.tasks[t.Subtopology]; {
-		case !ok:
+		switch _, exists := c.tasks[t.Subtopology]; {
+		case !exists:
 			return invalidRequest("subtopology %.100q does not exist in the topology", t.Subtopology)
-		case t.Partition < 0 || t.Partition >= n:
-			return invalidRequest("subtopology %q has no task %d; it has %d tasks", t.Subtopology, t.Partition, n)
+		case t.Partition < 0:
+			return invalidRequest("subtopology %q has no task %d", t.Subtopology, t.Partition)
 		}
 	}
 	return nil

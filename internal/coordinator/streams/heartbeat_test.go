@@ -38,6 +38,14 @@ func TestGroupWaitsForItsTopics(t *testing.T) {
 	f.want("revoking", show(r.Member.Revoking), "0_0 0_1 1_0 1_1")
 }
 
+func TestTasksOfRemovedPartitionsAreRevoked(t *testing.T) {
+	f := newFixture(t, sizes{"in": 3, "log": 3})
+	f.send(joining("a", "p", stateful()))
+	f.setTopics(sizes{"in": 2, "log": 2})
+	m := f.beat("a").Member
+	f.want("assigned and revoking", []string{show(m.Assigned), show(m.Revoking)}, "[0_0 0_1 0_2]")
+}
+
 func TestDelays(t *testing.T) {
 	f := newFixture(t, sizes{"in": 2, "log": 2})
 	f.in.InitialDelay, f.in.AssignmentInterval = 3*time.Second, time.Second
@@ -140,7 +148,7 @@ func TestRejectedHeartbeats(t *testing.T) {
 		func(h *Heartbeat) { h.Epoch, h.Topology = -3, nil },
 		func(h *Heartbeat) { h.Tags = []KeyValue{{"k", "1"}, {"k", "2"}} },
 		func(h *Heartbeat) { h.Offsets = make([]TaskOffset, 2) },
-		func(h *Heartbeat) { h.Epoch, h.Topology, h.Owned = 2, nil, Tasks{}.With(Standby, "0", []int32{2}) },
+		func(h *Heartbeat) { h.Epoch, h.Topology, h.Owned = 2, nil, Tasks{}.With(Standby, "0", []int32{-1}) },
 		func(h *Heartbeat) { h.Epoch, h.Topology, h.Owned = 2, nil, Tasks{}.With(Active, "1", []int32{0}) },
 	} {
 		h := joining("a", "other", stateful())
