@@ -29,6 +29,7 @@ type streamsMember struct {
 	actor
 	tasks         kmsg.StreamsAssignment
 	endpointEpoch int32
+	hosts         []string // from the last response that listed endpoints
 	hasJoined     bool
 }
 
@@ -151,7 +152,7 @@ func (g *streamsScenario) beat(m *streamsMember) string {
 	if keepsTopologyEpoch && resp.ErrorCode == kerr.StreamsInvalidTopologyEpoch.Code {
 		resp.ErrorCode = kerr.InvalidRequest.Code // as Kafka 4.4.0 responds (KAFKA-21370)
 	}
-	omit := []string{"Group", "Topology", "ActiveTasks", "StandbyTasks", "WarmupTasks", "ActivePartitions", "StandbyPartitions"}
+	omit := []string{"Group", "Topology", "ActiveTasks", "StandbyTasks", "WarmupTasks", "EndpointInformationEpoch", "PartitionsByUserEndpoint"}
 	text := fmt.Sprintf("beat %s %s owned=%t: %s", mistake, g.render(req, omit...), req.ActiveTasks != nil, g.render(resp, omit...))
 	if resp.ErrorCode == kerr.UnreleasedInstanceID.Code && req.MemberID == m.id { // gregor lets a static member repeat its join
 		g.intentional = true
@@ -167,12 +168,35 @@ func (g *streamsScenario) beat(m *streamsMember) string {
 	if req.MemberEpoch == 0 { // when a member returns, Kafka may move tasks that gregor leaves in place
 		g.reassigned, m.hasJoined = g.reassigned || m.hasJoined && len(g.group.Members) > 0, true
 	}
-	m.id, m.endpointEpoch = req.MemberID, resp.EndpointInformationEpoch
+	m.id = req.MemberID
+	if resp.MemberEpoch > 0 {
+		text += g.learnEndpoints(m, resp)
+	}
 	m.enter(max(resp.MemberEpoch, 0))
 	if slices.ContainsFunc(resp.Status, func(s kmsg.StreamsGroupHeartbeatResponseStatus) bool { return s.StatusCode == missingInternalTopics }) {
 		text += g.awaitInternalTopics()
 	}
 	return text
+}
+
+// learnEndpoints returns the hosts that a member knows after a response. The brokers number endpoint epochs differently.
+func (g *streamsScenario) learnEndpoints(m *streamsMember, resp *kmsg.StreamsGroupHeartbeatResponse) string {
+	m.endpointEpoch = resp.EndpointInformationEpoch
+	if resp.PartitionsByUserEndpoint != nil {
+		m.hosts = nil
+	}
+	for _, e := range resp.PartitionsByUserEndpoint {
+		m.hosts = append(m.hosts, e.UserEndpoint.Host)
+	}
+	var current []string
+	for _, member := range g.streamsGroup().Members {
+		if member.UserEndpoint != nil {
+			current = append(current, member.UserEndpoint.Host)
+		}
+	}
+	known := g.render(m.hosts)
+	g.intentional = g.intentional || known != g.render(current) // Kafka does not tell of a member that has left
+	return " hosts=" + known
 }
 
 // spoil sometimes makes a heartbeat invalid, and returns how.

@@ -112,7 +112,7 @@ func compacted(log []coordinator.Record) (kept []coordinator.Record) {
 
 // dump returns all state that the log stores, and what is derived from it.
 func dump(g *Group) string {
-	b := fmt.Append(nil, g.epochRecord, g.TargetEpoch, g.targetMs, g.static, g.active, g.local, g.reconciled)
+	b := fmt.Append(nil, g.epochRecord, g.TargetEpoch, g.targetMs, g.static, g.active, g.local, g.reconciled, g.endpoints)
 	if g.Topology != nil {
 		b = append(b, g.Topology.value()...)
 	}
@@ -155,7 +155,7 @@ func joining(id, process string, t *Topology) Heartbeat {
 func (f *fixture) beat(id string) Result {
 	f.t.Helper()
 	m := f.Member(id)
-	return f.send(Heartbeat{MemberID: id, Epoch: m.Epoch, Owned: append(Tasks{}, m.Assigned...), EndpointEpoch: f.endpointEpoch})
+	return f.send(Heartbeat{MemberID: id, Epoch: m.Epoch, Owned: append(Tasks{}, m.Assigned...), EndpointEpoch: f.endpointEpoch()})
 }
 
 func (f *fixture) fence(id string) {

@@ -3,6 +3,7 @@ package streams
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -22,6 +23,7 @@ type Group struct {
 	reconciled  counts[int32] // Stable members, by epoch
 	offsets     int           // task offsets that the members have reported
 	memberBytes int64         // the memory of members
+	endpoints   uint32        // the sum of the members' endpointHash
 }
 
 // summary holds the state that belongs to the group as a whole and not to a member.
@@ -35,7 +37,6 @@ type summary struct {
 	configured    *configuration // nil until the first heartbeat after loading
 	configuredAt  int64          // metadata offset at which configured was last checked
 	DelayedToMs   int64          // end of the initial rebalance delay; 0 once it has passed
-	endpointEpoch int32
 	shutdownBy    string // the member that has requested a shutdown of the application
 }
 
@@ -133,10 +134,20 @@ func (g *Group) HeldSince(m *Member, topic string, partition, epoch int32) bool 
 	return false
 }
 
+// endpointEpoch identifies the partitions of all endpoints. Clients only echo it, and get those partitions when it differs.
+// It is a hash and not a counter, so that no change is missed, and a new coordinator does not reuse it for other partitions.
+func (g *Group) endpointEpoch() int32 {
+	if g.endpoints == 0 {
+		return 0
+	}
+	return int32((g.endpoints + uint32(g.hash)) & math.MaxInt32) // a new partition of one input topic may change no task
+}
+
 // put stores m as the member with the given ID and updates the derived fields. A nil m removes the member.
 func (g *Group) put(id string, m *Member) {
 	old := g.members[id]
-	tasksChanged := old == nil || m == nil || old.ProcessID != m.ProcessID || !old.Current.equal(&m.Current)
+	moved := old == nil || m == nil || old.ProcessID != m.ProcessID || !equalOptional(old.Endpoint, m.Endpoint)
+	tasksChanged := moved || !old.Current.equal(&m.Current)
 	if old != nil {
 		g.count(old, -1, tasksChanged)
 		delete(g.members, id)
@@ -160,6 +171,7 @@ func (g *Group) count(m *Member, n int, withTasks bool) {
 	if !withTasks {
 		return
 	}
+	g.endpoints += uint32(n) * m.endpointHash()
 	if m.State == Stable {
 		g.reconciled.add(m.Epoch, n)
 	}

@@ -170,12 +170,8 @@ func (c *Change) Heartbeat(before *Member, h *Heartbeat) (Result, error) {
 	missed := h.Epoch != before.Epoch ||
 		h.Owned != nil && (len(h.Owned) != len(m.Assigned) || slices.ContainsFunc(m.Assigned, func(t AssignedTask) bool { return !h.Owned.contains(t) }))
 	r := Result{Member: m, SendTasks: tasksChanged || h.Epoch == EpochJoin || missed, Status: c.status(m, delayed), Missing: g.configured.missing, Topology: g.Topology}
-	endpointsChanged := !equalOptional(before.Endpoint, m.Endpoint) || tasksChanged && m.Endpoint != nil
-	if endpointsChanged && !creates {
-		g.endpointEpoch++
-	}
-	r.EndpointEpoch = g.endpointEpoch
-	if endpointsChanged || h.EndpointEpoch != g.endpointEpoch {
+	r.EndpointEpoch = g.endpointEpoch()
+	if h.EndpointEpoch != r.EndpointEpoch {
 		r.Endpoints = g.withEndpoints()
 	}
 	return r, nil

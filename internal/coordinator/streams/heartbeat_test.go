@@ -116,6 +116,37 @@ func TestEndpoints(t *testing.T) {
 	f.want("endpoints after a departure", len(f.beat("a").Endpoints), 1)
 }
 
+// A client gets the endpoints whenever they differ from those that it knows, also if no member's tasks have changed.
+func TestEndpointsAreNeverStale(t *testing.T) {
+	f, known := newFixture(t, sizes{"small": 1}), int32(-1)
+	topology := NewTopology(0, []Subtopology{{ID: "0", Sources: []string{"in", "small"}}})
+	join := func(id string) {
+		h := joining(id, id, topology)
+		h.Endpoint = &Endpoint{id, 80}
+		f.send(h)
+	}
+	wantSent := func(when string, endpoints int) {
+		t.Helper()
+		r := f.send(Heartbeat{MemberID: "a", Epoch: f.Member("a").Epoch, EndpointEpoch: known})
+		f.want("endpoints "+when, len(r.Endpoints), endpoints)
+		known = r.EndpointEpoch
+	}
+	join("a")
+	wantSent("while a source topic is missing", 1) // KAFKA-21486
+	f.Group = f.replayed(f.log)
+	wantSent("after a failover", 0)
+	f.setTopics(sizes{"in": 2, "small": 1})
+	wantSent("once the topic exists", 1)
+	f.setTopics(sizes{"in": 2, "small": 2})
+	wantSent("after a new partition for an existing task", 1)
+	f.in.AssignmentInterval = time.Hour
+	join("b")
+	f.Group = f.replayed(f.log)
+	wantSent("after a join and a failover", 2)
+	f.fence("b")
+	wantSent("after a member without tasks has left", 1)
+}
+
 func TestReportedOffsets(t *testing.T) {
 	f := newFixture(t, sizes{"in": 2, "log": 2})
 	f.in.InitialDelay = time.Second

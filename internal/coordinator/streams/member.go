@@ -1,6 +1,9 @@
 package streams
 
 import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
 	"slices"
 	"time"
 )
@@ -53,6 +56,15 @@ type Metadata struct {
 type Endpoint struct {
 	Host string
 	Port uint16
+}
+
+// endpointHash returns a hash of the member's endpoint and assigned tasks, or 0 if it has no endpoint.
+func (m *Member) endpointHash() uint32 {
+	if m.Endpoint == nil {
+		return 0
+	}
+	sum := sha256.Sum256(appendTasks(fmt.Append(nil, *m.Endpoint), m.Assigned, false))
+	return binary.BigEndian.Uint32(sum[:])
 }
 
 func equalOptional[T comparable](a, b *T) bool { return a == b || a != nil && b != nil && *a == *b }
