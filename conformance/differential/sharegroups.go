@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -71,6 +72,7 @@ func (g *shareScenario) beat(a *actor) string {
 		}
 	}
 	resp := call[*kmsg.ShareGroupHeartbeatResponse](g.target, 1, req)
+	resp.ErrorCode = asForMissingGroup(resp.ErrorCode, req.MemberEpoch, g.group.ErrorCode)
 	if resp.ErrorCode == 0 {
 		a.enter(max(resp.MemberEpoch, 0))
 	}
@@ -81,6 +83,14 @@ func (g *shareScenario) beat(a *actor) string {
 		}
 	}
 	return fmt.Sprint("beat ", g.render(req), ": ", g.render(resp, "Assignment"), " owns ", len(a.owned))
+}
+
+// asForMissingGroup returns Kafka's error code for a heartbeat to a group that does not exist. gregor has the member rejoin.
+func asForMissingGroup(code int16, epoch int32, describeCode int16) int16 {
+	if code == kerr.UnknownMemberID.Code && epoch > 0 && describeCode == kerr.GroupIDNotFound.Code {
+		return describeCode
+	}
+	return code
 }
 
 // initialize gives an empty group the state of all partitions. Otherwise the first member would get its partitions from

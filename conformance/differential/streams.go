@@ -148,6 +148,7 @@ func (g *streamsScenario) beat(m *streamsMember) string {
 	req.ShutdownApplication = g.IntN(60) == 0 && len(g.group.Members) > 0 // Kafka forgets the request of a group's first member
 	mistake := g.spoil(req)
 	resp := call[*kmsg.StreamsGroupHeartbeatResponse](g.target, mostly[int16](g.target, 1, 0), req)
+	resp.ErrorCode = asForMissingGroup(resp.ErrorCode, req.MemberEpoch, g.group.ErrorCode)
 	keepsTopologyEpoch := req.Topology != nil && g.group.Topology != nil && req.Topology.Epoch == g.group.Topology.Epoch
 	if keepsTopologyEpoch && resp.ErrorCode == kerr.StreamsInvalidTopologyEpoch.Code {
 		resp.ErrorCode = kerr.InvalidRequest.Code // as Kafka 4.4.0 responds (KAFKA-21370)

@@ -103,8 +103,10 @@ var streamsWithoutDelays = []string{"group.streams.initial.rebalance.delay.ms=0"
 func TestStreamsGroupLifecycle(t *testing.T) {
 	p := &probe{static: []string{"offsets.retention.minutes=5", "offsets.retention.check.interval.ms=60000", "group.initial.rebalance.delay.ms=0"}}
 	p.run(t, func(l *probeRun) {
-		l.wantStreams("error 69", streamsBeat("a", 1))
+		l.wantStreams("error 25", streamsBeat("a", 1))
+		l.wantStreams("error 69", streamsBeat("a", -1))
 		l.Must(l.commitAs(9, "", -1))
+		l.wantStreams("error 25", streamsBeat("a", 1))
 		l.wantStreams("epoch 1 status 5 status 3", streamsJoin("a"))
 		l.wantGroups("streams NotReady, 1 offsets")
 		l.wantText("compact", l.quorum.Image().TopicConfigs("g-log"))

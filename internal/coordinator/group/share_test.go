@@ -191,7 +191,8 @@ func (f *shareFixture) wantGroups(want string) {
 
 func TestShareMembership(t *testing.T) {
 	runShare(t, func(f *shareFixture) {
-		f.wantErr(f.beat("a", 1).Err, ErrGroupIDNotFound)
+		f.wantErr(f.beat("a", 1).Err, ErrUnknownMemberID)
+		f.wantErr(f.beat("a", -1).Err, ErrGroupIDNotFound)
 		f.wantBeat("a", 0, "2 5s [0 1]") // the first response already has partitions
 		f.wantStates("0:-1@2 1:-1@2")
 		f.wantBeat("b", 0, "2 1s []") // it returns when the assignment interval ends

@@ -109,6 +109,9 @@ func (s *Shard) shareHeartbeat(step *coordinator.Step, r *ShareHeartbeatRequest,
 		return
 	}
 	g, err := s.findShareGroup(r.Group, joins)
+	if r.Epoch > 0 && s.groups[r.Group] == nil {
+		err = errGroupGone
+	}
 	if err != nil {
 		reply(shareReply{HeartbeatResponse: HeartbeatResponse{Err: err}})
 		return

@@ -15,6 +15,10 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
+// errGroupGone makes a member join again if its group has expired or was deleted while the member was unreachable. Clients
+// treat Kafka's GROUP_ID_NOT_FOUND as fatal.
+var errGroupGone = fmt.Errorf("%w: its group no longer exists", ErrUnknownMemberID)
+
 // A StreamsRequest is a StreamsGroupHeartbeat request.
 type StreamsRequest struct {
 	Group     string
@@ -66,6 +70,8 @@ func (s *Shard) StreamsHeartbeat(step *coordinator.Step, r *StreamsRequest, repl
 		s.streamsLeave(step, s.beginStreamsChange(step, g), r, reply)
 	case g != nil && g.kind() == typeStreams:
 		s.applyStreamsHeartbeat(step, s.beginStreamsChange(step, g), r, reply)
+	case r.Epoch > 0 && (g == nil || g.kind() == typeClassic && g.state == Empty):
+		reply(StreamsResponse{Err: errGroupGone})
 	case r.Epoch != streams.EpochJoin || g != nil && g.kind() != typeClassic:
 		reply(StreamsResponse{Err: errWrongType(g, typeStreams)})
 	case g == nil && !s.makeRoom(1):
