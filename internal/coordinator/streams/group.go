@@ -34,10 +34,10 @@ type summary struct {
 	targetMs    int64 // when the target was computed; 0 allows the next computation immediately
 
 	// The remaining fields are not stored in the log.
-	configured    *configuration // nil until the first heartbeat after loading
-	configuredAt  int64          // metadata offset at which configured was last checked
-	DelayedToMs   int64          // end of the initial rebalance delay; 0 once it has passed
-	shutdownBy    string // the member that has requested a shutdown of the application
+	configured   *configuration // nil until the first heartbeat after loading
+	configuredAt int64          // metadata offset at which configured was last checked
+	DelayedToMs  int64          // end of the initial rebalance delay; 0 once it has passed
+	shutdownBy   string         // the member that has requested a shutdown of the application
 }
 
 // epochRecord is a StreamsGroupMetadataValue.
