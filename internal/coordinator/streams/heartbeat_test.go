@@ -77,6 +77,25 @@ func TestStandbyIsPromotedWithoutRevocation(t *testing.T) {
 	f.want("commits", []bool{f.HeldSince(b, "in", 1, 3), f.HeldSince(b, "in", 0, 3), f.HeldSince(b, "log", 1, 3)}, "[true false false]")
 }
 
+// A standby is promoted, and the task moves on within the process before the client has acted on the promotion.
+func TestPromotedTaskIsHeldInItsOldRole(t *testing.T) {
+	f := newFixture(t, sizes{"in": 2, "log": 2})
+	f.in.Standbys = 1
+	f.send(joining("a", "p", stateful()))
+	f.send(joining("b", "q", stateful()))
+	f.beat("a")
+	running := f.beat("a").Member.Assigned
+	f.fence("b")
+	f.want("promotion", []string{show(running), show(f.beat("a").Member.Assigned)}, "[0_0 s0_1 0_0 0_1]")
+	f.send(joining("c", "p", stateful()))
+	for range 2 {
+		f.send(Heartbeat{MemberID: "a", Epoch: f.Member("a").Epoch, Owned: running})
+		f.want("c while a has the standby open", show(f.beat("c").Member.Assigned), "")
+	}
+	f.beat("a")
+	f.want("c after a has closed it", show(f.beat("c").Member.Assigned), "0_1")
+}
+
 func TestStaticMemberRestartsWithoutRebalance(t *testing.T) {
 	f := newFixture(t, sizes{"in": 2, "log": 2})
 	h := joining("a", "p", stateful())

@@ -5,10 +5,9 @@ import "slices"
 // reconcile returns the next step of a member toward its target. owned is the set of tasks that the client reports, or
 // nil if it reports none.
 func (g *Group) reconcile(m *Member, owned Tasks) Current {
-	stillOwns := func(tasks Tasks) bool { return owned == nil || slices.ContainsFunc(tasks, owned.contains) }
 	epoch := m.Epoch
 	switch {
-	case m.State == Stable && m.Epoch == g.TargetEpoch, m.State == Unrevoked && stillOwns(m.Revoking):
+	case m.State == Stable && m.Epoch == g.TargetEpoch, m.State == Unrevoked && stillOwns(owned, m.Revoking, m.Assigned):
 		return m.Current
 	case m.State == Unrevoked:
 		epoch++
@@ -42,7 +41,7 @@ func (g *Group) reconcile(m *Member, owned Tasks) Current {
 	}
 
 	// A standby that is promoted keeps following the changelog until the member gets the active task.
-	if len(revoking) > 0 && stillOwns(revoking) {
+	if len(revoking) > 0 && stillOwns(owned, revoking, kept) {
 		return Current{epoch, m.Epoch, Unrevoked, slices.Concat(kept, promoted).Sorted(), revoking}
 	}
 	promoted = slices.DeleteFunc(promoted, func(t AssignedTask) bool { return granted.has(Active, t.Task) })
@@ -51,6 +50,15 @@ func (g *Group) reconcile(m *Member, owned Tasks) Current {
 		next.State = Unreleased
 	}
 	return next
+}
+
+// stillOwns reports whether a client that reports owned may have one of the tasks in revoking. A task that it does not keep
+// counts in any role, because the client may not have acted on an earlier change of the role.
+func stillOwns(owned, revoking, kept Tasks) bool {
+	return owned == nil || slices.ContainsFunc(revoking, func(t AssignedTask) bool {
+		mustClose := kept.copies(t.Task) == 0
+		return owned.contains(t) || mustClose && owned.copies(t.Task) > 0
+	})
 }
 
 // isHeldElsewhere reports whether m must wait for a task of its target, because the active task has not been released,
