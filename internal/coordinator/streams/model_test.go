@@ -12,6 +12,7 @@ import (
 // others just before the heartbeat that reports this.
 type client struct {
 	process  string
+	instance *string
 	epoch    int32
 	assigned Tasks
 	running  Tasks
@@ -55,6 +56,30 @@ func (m *model) leave(id string) {
 	m.fence(id)
 }
 
+// join starts a client in a random process.
+func (m *model) join(t *rapid.T, id string, instance *string) {
+	c := &client{process: rapid.SampledFrom([]string{"p", "q", "r"}).Draw(t, "process"), instance: instance}
+	h := joining(id, c.process, wordCount())
+	h.InstanceID = instance
+	if rapid.Bool().Draw(t, "has rack and endpoint") {
+		h.Rack, h.Endpoint = &c.process, &Endpoint{c.process, 80}
+	}
+	m.clients[id] = c
+	m.receive(c, m.send(h))
+}
+
+// restart replaces a client. If it is static, its successor takes over its tasks.
+func (m *model) restart(t *rapid.T, id, next string) {
+	instance := m.clients[id].instance
+	if instance == nil {
+		m.leave(id)
+	} else {
+		delete(m.clients, id)
+		m.leaveStatic(id)
+	}
+	m.join(t, next, instance)
+}
+
 func (m *model) checkExclusive() {
 	active, local := map[Task]string{}, map[localTask]string{}
 	for id, c := range m.clients {
@@ -71,17 +96,22 @@ func (m *model) checkExclusive() {
 	}
 }
 
-// With any order of joins, departures, slow revocations, lost responses and coordinator restarts, no task is active
-// twice or open twice in one process, and all clients end up running their targets.
+// With any order of joins, departures, restarts, slow revocations, lost responses, changes of topics and coordinator
+// restarts, no heartbeat is invalid, no task is active twice or open twice in one process, and all clients end up running
+// their targets. The fixture undoes and replays each change. TestStreamsModel in package group adds timers and failures.
 func TestModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := &model{newFixture(t, sizes{"in": 2, "words": 2, "log": 2}), map[string]*client{}}
 		for step := range 25 {
-			switch action := rapid.IntRange(0, 9).Draw(t, "action"); {
+			switch action := rapid.IntRange(0, 11).Draw(t, "action"); {
 			case len(m.clients) == 0 || action == 9 && len(m.clients) < 4:
-				id, c := strconv.Itoa(step), &client{process: rapid.SampledFrom([]string{"p", "q", "r"}).Draw(t, "process")}
-				m.clients[id] = c
-				m.receive(c, m.send(joining(id, c.process, wordCount())))
+				id := strconv.Itoa(step)
+				m.join(t, id, rapid.SampledFrom([]*string{nil, &id}).Draw(t, "instance"))
+			case action == 11:
+				n := rapid.Int32Range(1, 3).Draw(t, "partitions")
+				m.setTopics(sizes{"in": n, "words": n, "log": rapid.SampledFrom([]int32{n, n, 2}).Draw(t, "changelog partitions")})
+			case action == 10:
+				m.restart(t, rapid.SampledFrom(sortedKeys(m.clients)).Draw(t, "restarts"), strconv.Itoa(step))
 			case action == 8:
 				m.leave(rapid.SampledFrom(sortedKeys(m.clients)).Draw(t, "leaves"))
 			case action == 7:
