@@ -4,7 +4,9 @@ import (
 	"errors"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
@@ -92,5 +94,39 @@ func TestKAFKA21319(t *testing.T) {
 		h.produce(2)
 		h.store.start = 2
 		h.join("a").gets("4-6#1") // from the marker on
+	})
+}
+
+// A member opens a new session and acquires records while its old session is being closed. It keeps those records.
+func TestKAFKA21184(t *testing.T) {
+	run(t, func(h *harness) {
+		old, other := h.join("a"), h.join("b")
+		old.gets("")
+		h.produce(2)
+		var current *consumer
+		h.o.Metadata = func() *metadata.Image { // Close reads the settings before it releases records
+			h.o.Metadata = h.image.Load
+			current = h.join("a")
+			current.gets("0-1#1")
+			return h.image.Load()
+		}
+		old.Close()
+		other.gets("")
+		current.acks(nil, ack(0, 1, Accept))
+	})
+}
+
+// Records are released at an offset below the one at which a fetch with MinBytes has begun to wait.
+func TestReleasedRecordsCountForMinBytes(t *testing.T) {
+	run(t, func(h *harness) {
+		h.produce(20)
+		a := h.join("a")
+		a.gets("0-19#1")
+		waiting := h.join("b").start(Fetch{MaxRecords: 50, MinBytes: 100, MaxWait: time.Hour})
+		began := time.Now()
+		a.acks(nil, ack(0, 19, Release))
+		if got := <-waiting; got != "0-19#2" || time.Since(began) > 0 {
+			t.Errorf("got %q after %v", got, time.Since(began))
+		}
 	})
 }

@@ -376,9 +376,10 @@ func (p *partition) expire() {
 	p.expireAt(p.window.nextExpiry())
 }
 
-// release releases the records that a member holds.
-func (p *partition) release(member string) {
-	p.unlock(func(d *delivery) bool { return d.holder.ID == member })
+// release releases the records that the member of a session holds, unless a new session has replaced it meanwhile. The
+// check is made under mu, so it sees the replacement if the new session has acquired a record (KAFKA-21184).
+func (p *partition) release(s *Session) {
+	p.unlock(func(d *delivery) bool { return d.holder.ID == s.member.ID && !s.closed.Load() })
 }
 
 // unlock releases the acquired records that match, and returns their number.

@@ -238,7 +238,7 @@ func (s *Session) Close() bool {
 	partitions := slices.Collect(maps.Values(g.partitions))
 	m.mu.Unlock()
 	for _, p := range partitions { // while the session still keeps them loaded
-		p.release(s.member.ID)
+		p.release(s)
 	}
 
 	m.mu.Lock()
