@@ -104,6 +104,8 @@ func (q *shareWork) openFetch(conn context.Context) (*share.Session, error) {
 		return nil, err
 	case q.renew && (f.MaxWait != 0 || f.MinBytes != 0 || f.MaxBytes != 0 || f.MaxRecords != 0):
 		return nil, errcode.New(kerr.InvalidRequest, "MaxWaitMs, MinBytes, MaxBytes and MaxRecords must be 0 if IsRenewAck is set")
+	case f.MaxRecords < 0:
+		return nil, errcode.New(kerr.InvalidRequest, "MaxRecords must not be negative")
 	case q.mode != batchOptimized && q.mode != recordLimit:
 		return nil, errcode.New(kerr.InvalidRequest, "ShareAcquireMode must be 0 (batch_optimized) or 1 (record_limit)")
 	case q.epoch != share.InitialEpoch:

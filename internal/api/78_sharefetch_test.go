@@ -163,6 +163,7 @@ func TestInvalidShareRequests(t *testing.T) {
 	c.share(2, changed("a", 1, func(r *kmsg.ShareFetchRequest) { r.GroupID = nil }), "42")
 	c.share(2, changed("a", 1, func(r *kmsg.ShareFetchRequest) { r.IsRenewAck = true }), "42")
 	c.share(2, changed("a", 1, func(r *kmsg.ShareFetchRequest) { r.ShareAcquireMode = 2 }), "42")
+	c.share(2, changed("a", 1, func(r *kmsg.ShareFetchRequest) { r.MaxRecords = -1 }), "42")
 	c.share(2, changed("b", 0, func(r *kmsg.ShareFetchRequest) { r.MaxWaitMillis = 1 }), "133")
 	c.share(2, shareFetchRequest("", 1, 0), "42")
 	c.share(2, shareFetchRequest(strings.Repeat("m", 37), 1, 0), "42")

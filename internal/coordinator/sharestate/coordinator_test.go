@@ -231,6 +231,7 @@ func TestRejectedRequestsChangeNothing(t *testing.T) {
 			{Request{Summarize, Key{Group: "g"}, State{}}, ErrUnknownTopicOrPartition},
 			{Request{Write, key, State{2, 4, 0, 0, []Batch{{First: 2, Last: 1}}, LogEpoch{}}}, ErrInvalidRequest},
 			{Request{Write, key, State{2, 4, 0, 0, []Batch{{State: 5}}, LogEpoch{}}}, ErrInvalidRequest},
+			{Request{Write, key, State{2, 4, 0, 0, []Batch{{DeliveryCount: -1}}, LogEpoch{}}}, ErrInvalidRequest},
 			{Request{Write, key, State{2, 4, 0, 0, huge, LogEpoch{}}}, coordinator.ErrBatchTooLarge},
 			{Request{Summarize, key, State{}}, nil},
 		}

@@ -51,8 +51,10 @@ func (r *Request) validate() error {
 		return invalidRequest("The state epoch cannot be a negative number.")
 	}
 	for _, b := range r.State.Batches {
-		if b.First < 0 || b.First > b.Last || b.Last == math.MaxInt64 || b.State < Available || b.State > Archived {
-			return invalidRequest(fmt.Sprintf("the state batch with offsets %d to %d and state %d is invalid", b.First, b.Last, b.State))
+		isRange := b.First >= 0 && b.First <= b.Last && b.Last < math.MaxInt64
+		isDelivery := b.State >= Available && b.State <= Archived && b.DeliveryCount >= 0
+		if !isRange || !isDelivery {
+			return invalidRequest(fmt.Sprintf("the state batch with offsets %d to %d, state %d and delivery count %d is invalid", b.First, b.Last, b.State, b.DeliveryCount))
 		}
 	}
 	return nil
