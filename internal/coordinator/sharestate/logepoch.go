@@ -2,6 +2,7 @@ package sharestate
 
 import (
 	"encoding/binary"
+	"math"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 )
@@ -15,6 +16,12 @@ type LogEpoch struct {
 	Epoch       int32
 	StartOffset int64 // at which the epoch began, or an upper limit of that
 }
+
+// unknownEpochStart is the StartOffset that an initialization sets, because the coordinator does not have the log.
+const unknownEpochStart = math.MaxInt64
+
+// isFromLeader reports whether the partition's leader has written the state since its initialization.
+func (e LogEpoch) isFromLeader() bool { return e.Known && e.StartOffset != unknownEpochStart }
 
 // after returns the LogEpoch of a state after a change. A delayed change does not lower it, because the state still covers
 // the later records.

@@ -1,7 +1,6 @@
 package sharestate
 
 import (
-	"math"
 	"slices"
 	"time"
 
@@ -170,7 +169,8 @@ func (s *shard) check(r *Request, e *entry) error {
 func (s *shard) decide(step *coordinator.Step, r *Request, e *entry) (result State, w coordinator.Write, err error) {
 	switch r.Op {
 	case Initialize:
-		if e != nil && e.updates > 0 && r.State.StateEpoch == e.StateEpoch && r.State.StartOffset == -1 {
+		isInUse := e != nil && (e.updates > 0 || e.LogEpoch.isFromLeader()) // a snapshot resets the number of updates
+		if isInUse && r.State.StateEpoch == e.StateEpoch && r.State.StartOffset == -1 {
 			// This is a delayed copy of the request that created the state. Applying it would run share.auto.offset.reset
 			// again, which can skip records. A request with an offset is applied, because a leader repairs its state that way.
 			break
@@ -180,7 +180,7 @@ func (s *shard) decide(step *coordinator.Step, r *Request, e *entry) (result Sta
 			v.DeliveryCompleteCount = -1
 		}
 		if t := s.c.o.Metadata().TopicByID(r.Key.TopicID); t != nil && v.StartOffset > 0 {
-			v.LogEpoch = LogEpoch{true, t.Partitions[r.Key.Partition].LeaderEpoch, math.MaxInt64}
+			v.LogEpoch = LogEpoch{true, t.Partitions[r.Key.Partition].LeaderEpoch, unknownEpochStart}
 		}
 		w, err = s.snapshot(r.Key, e, v)
 	case Read:
