@@ -67,6 +67,9 @@ func (l *probeRun) wantShareResponse(want string, resp kmsg.Response) {
 		got = fmt.Sprint(resp.ErrorCode)
 		for _, t := range resp.Topics {
 			got += fmt.Sprintf(" %s:%d", t.Topic, t.Partitions[0].ErrorCode)
+			if t.Partitions[0].ErrorCode == kerr.TopicAuthorizationFailed.Code && t.TopicID != [16]byte{} {
+				got += " with its ID"
+			}
 		}
 	case *kmsg.DeleteShareGroupOffsetsResponse:
 		got = fmt.Sprint(resp.ErrorCode)

@@ -155,6 +155,10 @@ func TestStreamsGroupLifecycle(t *testing.T) {
 		time.Sleep(time.Minute)
 		l.wantGroups("streams Empty, 1 offsets")
 
+		stranger := *join
+		stranger.MemberID = "a"
+		l.wantText("UNKNOWN_MEMBER_ID", kerr.ErrorForCode(call[*kmsg.JoinGroupResponse](l.wire(), 2, &stranger).ErrorCode))
+		l.wantGroups("streams Empty, 1 offsets") // KAFKA-21646
 		l.Must(kerr.ErrorForCode(call[*kmsg.JoinGroupResponse](l.wire(), 2, join).ErrorCode))
 		l.wantStreams("error 69", streamsJoin("a"))
 		time.Sleep(time.Minute)

@@ -300,6 +300,19 @@ func TestShareOperationsTakeTurns(t *testing.T) {
 	})
 }
 
+// A group that is deleted during a slow initialization is not brought back by it, and leaves no state.
+func TestShareGroupIsDeletedDuringInitialization(t *testing.T) {
+	runShare(t, func(f *shareFixture) {
+		f.delay = 10 * time.Second
+		f.wantBeat("a", 0, "2 500ms []")
+		f.wantBeat("a", -1, "-1 0s")
+		f.wantErr(f.c.Delete(f.Context(), []string{"g"})[0], nil)
+		time.Sleep(time.Minute)
+		f.wantStates("")
+		f.wantGroups("[]")
+	})
+}
+
 func TestShareGroupIsDeletedAfterItsState(t *testing.T) {
 	runShare(t, func(f *shareFixture) {
 		f.wantErr(f.alter(7), nil)

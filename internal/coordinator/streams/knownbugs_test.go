@@ -3,6 +3,7 @@ package streams
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 )
 
@@ -115,5 +116,21 @@ func TestKAFKA21167(t *testing.T) {
 	free.Assigned = Tasks{}.With(Standby, "1", []int32{2})
 	if got := show(assign(topology, tasks, []*Member{full, sibling, free, other}, 0)[2]); got != "1_2" {
 		t.Errorf("the member that has the state of task 1_2 gets %s", got)
+	}
+}
+
+func TestNegativeTopologyEpoch(t *testing.T) {
+	f := newFixture(t, sizes{"in": 1, "log": 1})
+	_, err := f.try(joining("a", "p", NewTopology(-1, stateful().Subtopologies)))
+	f.want("rejected", errors.Is(err, ErrInvalidTopology), true)
+}
+
+// Compaction has removed the first tombstones of a deleted group, but not the others.
+func TestKAFKA21102(t *testing.T) {
+	f := newFixture(t, sizes{"in": 2, "log": 2})
+	f.send(joining("a", "p", stateful()))
+	tombstones := f.Tombstones()
+	for first := 0; tombstones[first].Key[1] != byte(keyEpoch); first++ {
+		f.want("members", f.replayed(slices.Concat(f.log, tombstones[first:])).Size(), 0)
 	}
 }
