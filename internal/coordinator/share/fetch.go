@@ -235,7 +235,12 @@ func (f *Fetch) hasMinBytes() bool {
 func (p *partition) acquire(log *commitlog.Log, f *Fetch, part *Part, m *Member) (err error) {
 	p.fetching.Lock()
 	defer p.fetching.Unlock()
+	offsets := log.Offsets()
 	p.mu.Lock()
+	if p.window.skipDeleted(offsets.LogStart) {
+		p.writeSoon()
+		p.publish()
+	}
 	settings := p.settings.Load()
 	p.offers = p.window.offer(p.offers[:0], settings)
 	s := selection{
@@ -247,9 +252,7 @@ func (p *partition) acquire(log *commitlog.Log, f *Fetch, part *Part, m *Member)
 		s.batchSize = int64(f.BatchSize)
 	}
 
-	offsets := log.Offsets()
 	limit, exhausted := offsets.Limit(isolation(settings)), false
-	s.skip(offsets.LogStart - 1)
 	if len(s.offers) > 0 && s.offers[0].First < limit {
 		maxBytes := f.MaxBytes - f.bytes
 		if settings.ReadCommitted {
@@ -263,10 +266,7 @@ func (p *partition) acquire(log *commitlog.Log, f *Fetch, part *Part, m *Member)
 		read, err = p.source.Read(log, q)
 		switch {
 		case err == reader.ErrPending:
-			err = nil
-			if len(s.skipped) == 0 {
-				return nil // waking the next fetch would only make the fetches wake each other until the download ends
-			}
+			return nil // waking the next fetch would only make the fetches wake each other until the download ends
 		case err == commitlog.ErrOffsetOutOfRange && s.offers[0].First < read.Offsets.LogStart:
 			err = nil // the log start offset has just moved, or the oldest segments are missing
 			s.skip(read.Offsets.LogStart - 1)

@@ -224,6 +224,21 @@ func TestGapsAndLogStartOffset(t *testing.T) {
 	})
 }
 
+// Records in their last delivery are offered one at a time. If they have been deleted, one fetch passes over all of them.
+func TestDeletedSuspectsAreSkippedAtOnce(t *testing.T) {
+	run(t, func(h *harness) {
+		h.produce(50, 1)
+		h.store.start = 0
+		for o := range int64(50) {
+			h.store.records[o] = sharestate.Batch{First: o, Last: o, DeliveryCount: 4}
+		}
+		c := h.join("a")
+		c.expect(Fetch{MaxRecords: 1}, "0-0#5")
+		h.must(h.source.log.IncrementLogStart(50))
+		c.expect(Fetch{MaxRecords: 1, MaxWait: -1}, "50-50#1")
+	})
+}
+
 // librdkafka's consumer stops for good if it acquires a gap of a billion offsets, and Java's waits for the locks to expire.
 func TestGapBatchIsNotAcquired(t *testing.T) {
 	run(t, func(h *harness) {

@@ -301,6 +301,23 @@ func (w *window) skip(ranges []Range) {
 	})
 }
 
+// skipDeleted archives all available records before the log start offset, and reports whether there were any. It does not
+// depend on the offer, which may be a single record.
+func (w *window) skipDeleted(logStart int64) (found bool) {
+	if logStart <= w.start {
+		return false
+	}
+	w.extend(logStart)
+	w.edit([]Range{{First: w.start, Last: logStart - 1}}, func(_ int, d delivery) delivery {
+		if d.state == available {
+			d.enter(archived)
+			d.write, found = w.write, true
+		}
+		return d
+	})
+	return found
+}
+
 // A policy decides what happens to a record whose delivery has failed.
 type policy struct {
 	limit       int16 // share.delivery.count.limit
