@@ -100,9 +100,12 @@ func (f *shareFixture) call(ctx context.Context, k sharestate.Key, do func()) (e
 		return ctx.Err()
 	}
 	f.locked(func() {
-		if slices.Contains(f.failing, k.Partition) {
+		switch {
+		case slices.Contains(f.failing, k.Partition):
 			err = sharestate.ErrCoordinatorNotAvailable
-		} else {
+		case !k.ExistsIn(f.img):
+			err = sharestate.ErrUnknownTopicOrPartition
+		default:
 			do()
 		}
 	})

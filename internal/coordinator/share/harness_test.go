@@ -78,6 +78,7 @@ type testStore struct {
 	records  map[int64]sharestate.Batch
 	writes   int
 	err      error
+	lateErr  error         // is returned by writes after they have been applied
 	hold     chan struct{} // if not nil, writes wait until it is closed
 
 	letters     []string
@@ -146,7 +147,7 @@ func (s *testStore) Write(ctx context.Context, _ sharestate.Key, change sharesta
 		}
 	}
 	maps.DeleteFunc(s.records, func(o int64, _ sharestate.Batch) bool { return o < s.start })
-	return nil
+	return s.lateErr
 }
 
 type testLetters struct{ h *harness }

@@ -3,6 +3,7 @@ package share
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/sharestate"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
 )
 
 // A modelRecord is the state of one offset, as KIP-932 describes it.
@@ -19,9 +21,13 @@ type modelRecord struct {
 	count   int16
 	holder  string
 	expires time.Time
-	missing bool // no batch has the offset
+	missing bool // no batch has the offset, or it is before the log start offset
 	durable bool // its acceptance or rejection was confirmed
+	inDoubt bool // an acknowledgement has failed, but may have been stored
 }
+
+// isFinished reports whether a record is not delivered again. The model does not wait for dead letters.
+func isFinished(s sharestate.RecordState) bool { return isTerminal(s) || s == archiving }
 
 // A model keeps one entry for each offset, and predicts what the share partition does.
 type model struct {
@@ -29,19 +35,25 @@ type model struct {
 	rng       *rand.Rand
 	records   []modelRecord
 	consumers []*consumer
+	accepted  map[int64]bool // the offsets whose acceptance may have been stored
 	failing   bool
+	ambiguous bool // the failing writes are stored nevertheless
 	unstored  bool // a write may have failed since the last one that succeeded
 }
 
-// Random fetches, acknowledgements, timeouts, failed writes, disconnects and leader changes have the same effect on a share
-// partition as on the model, and what the coordinator stores matches both.
+// Random fetches, acknowledgements, timeouts, failed writes, lost responses, reconnects, deletions, config changes and
+// leader changes have the same effect on a share partition as on the model, and what the coordinator stores matches both.
+// No fetch fails, and a valid acknowledgement fails only with a retriable error.
 func TestModel(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range testsize.Of[uint64](40, 2000) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			run(t, func(h *harness) {
-				m := &model{harness: h, rng: rand.New(rand.NewPCG(seed, 0))}
+				m := &model{harness: h, rng: rand.New(rand.NewPCG(seed, 0)), accepted: map[int64]bool{}}
 				if seed%2 == 0 {
 					h.enableCompaction()
+				}
+				if seed%3 == 0 {
+					h.configure(func(s *Settings) { s.DeadLetterTopic = "dlq" })
 				}
 				h.configure(func(s *Settings) { s.DeliveryCountLimit, s.MaxRecordLocks = 2+int(seed%5), 24 })
 				for i := range 3 {
@@ -54,6 +66,7 @@ func TestModel(t *testing.T) {
 					m.compare()
 				}
 				m.drain()
+				m.checkLetters()
 			})
 		})
 	}
@@ -61,7 +74,7 @@ func TestModel(t *testing.T) {
 
 func (m *model) step() {
 	i := m.rng.IntN(len(m.consumers))
-	switch c, n := m.consumers[i], m.rng.IntN(100); {
+	switch c, n := m.consumers[i], m.rng.IntN(110); {
 	case n < 15:
 		m.append()
 	case n < 45:
@@ -76,16 +89,52 @@ func (m *model) step() {
 		c.disconnect()
 		m.unlock(func(r *modelRecord) bool { return r.holder == c.member.ID })
 		m.consumers[i] = m.join(c.member.ID)
-	default:
+	case n < 100:
 		m.failOver()
+	case n < 103: // the broker notices the end of the old connection only after the new session is open
+		m.consumers[i] = m.join(c.member.ID)
+		c.disconnect()
+	case n < 105:
+		m.lead(m.source.epoch.Load() + 1) // the leader stays
+	case n < 107:
+		m.configure(func(s *Settings) { s.DeliveryCountLimit = 2 + m.rng.IntN(5) })
+	case n < 109:
+		m.deleteRecords()
+	default:
+		m.restartAll()
 	}
+}
+
+func (m *model) deleteRecords() {
+	start := min(m.window().start+m.rng.Int64N(10), m.end())
+	m.must(m.source.log.IncrementLogStart(start))
+	for o := range start {
+		m.records[o].missing = true
+	}
+}
+
+// restartAll closes all sessions, which unloads the share partition.
+func (m *model) restartAll() {
+	m.setFailing(false)
+	for _, c := range m.consumers {
+		c.disconnect()
+	}
+	m.unlock(func(*modelRecord) bool { return true })
+	for i, c := range m.consumers {
+		m.consumers[i] = m.join(c.member.ID)
+	}
+	m.reload()
 }
 
 func (m *model) setFailing(failing bool) {
 	m.failing, m.unstored = failing, m.unstored || failing
+	m.ambiguous = failing && m.rng.IntN(2) == 0
 	m.store.with(func() {
-		m.store.err = nil
-		if failing {
+		m.store.err, m.store.lateErr = nil, nil
+		switch {
+		case m.ambiguous:
+			m.store.lateErr = sharestate.ErrCoordinatorNotAvailable
+		case failing:
 			m.store.err = sharestate.ErrCoordinatorNotAvailable
 		}
 	})
@@ -135,6 +184,10 @@ func (m *model) window() window {
 func (m *model) fetch(c *consumer) (n int) {
 	f := Fetch{MaxRecords: 1 + m.rng.IntN(12), RecordLimit: m.rng.IntN(2) == 0, BatchSize: m.rng.IntN(6), MaxWait: -1}
 	before, s := m.window(), m.settings.Load()
+	isGone := func(r modelRecord) bool { return isTerminal(r.state) || r.missing && r.state == available }
+	for before.start < before.end && isGone(m.records[before.start]) { // the fetch archives these first
+		before.start++
+	}
 	ranges, err := c.try(f)
 	m.must(err)
 	next := func() int64 {
@@ -146,7 +199,9 @@ func (m *model) fetch(c *consumer) (n int) {
 			if want := next(); o != want || r.DeliveryCount != m.records[o].count+1 {
 				m.t.Fatalf("acquired %s, but the next record is %d and offset %d is %+v", format(ranges), want, o, m.records[o])
 			}
-			m.records[o] = modelRecord{state: acquired, count: r.DeliveryCount, holder: c.member.ID, expires: time.Now().Add(lockDuration)}
+			m.records[o] = modelRecord{
+				state: acquired, count: r.DeliveryCount, holder: c.member.ID, expires: time.Now().Add(lockDuration), inDoubt: m.records[o].inDoubt,
+			}
 			n++
 			if o >= before.end {
 				fresh++
@@ -163,7 +218,7 @@ func (m *model) fetch(c *consumer) (n int) {
 	case n > f.MaxRecords+slack, fresh > 0 && (room <= 0 || fresh > room+int64(slack)), lastDelivery && n > 1:
 		m.t.Fatalf("acquired %s with %+v and room for %d", format(ranges), f, room)
 	case n == 0 && o >= 0 && (o < after.end || after.end-after.start < int64(s.MaxRecordLocks)):
-		m.t.Fatalf("acquired nothing, but offset %d is available", o)
+		m.t.Fatalf("acquired nothing, but offset %d is available in %+v", o, after)
 	}
 	return n
 }
@@ -193,11 +248,12 @@ func (m *model) randomAcks(c *consumer) (acks []Ack) {
 
 func (m *model) acknowledge(c *consumer, acks []Ack) {
 	before, start := slices.Clone(m.records), m.window().start
-	renewed, valid, writes := slices.Clone(m.records), true, false
+	renewed, accepted, valid, writes := slices.Clone(m.records), map[int64]bool{}, true, false
 	for _, a := range acks {
 		for o := max(a.First, start); o <= a.Last; o++ {
 			r, kind := &m.records[o], a.Types[int(o-a.First)%len(a.Types)]
 			valid, writes = valid && r.state == acquired && r.holder == c.member.ID, writes || kind != Renew
+			renewed[o].inDoubt = r.inDoubt || m.ambiguous && kind != Renew
 			switch kind {
 			case Renew:
 				r.expires = time.Now().Add(lockDuration)
@@ -206,8 +262,14 @@ func (m *model) acknowledge(c *consumer, acks []Ack) {
 				m.release(r)
 			default:
 				r.state, r.durable = archived, true
+				if kind != Reject {
+					accepted[o] = true
+				}
 			}
 		}
+	}
+	if valid && (!m.failing || m.ambiguous) {
+		maps.Copy(m.accepted, accepted)
 	}
 	switch err := c.acknowledge(acks...); {
 	case !valid && (errors.Is(err, ErrInvalidRecordState) || errors.Is(err, ErrInvalidRequest)):
@@ -226,7 +288,7 @@ func (m *model) stored(o int) (r modelRecord) {
 	m.store.with(func() {
 		b := m.store.records[int64(o)]
 		r.state, r.count = b.State, b.DeliveryCount
-		if int64(o) < m.store.start || isTerminal(b.State) {
+		if int64(o) < m.store.start || isFinished(b.State) {
 			r.state = archived
 		}
 	})
@@ -236,9 +298,17 @@ func (m *model) stored(o int) (r modelRecord) {
 func (m *model) failOver() {
 	m.setFailing(false)
 	m.lead(m.source.epoch.Load() + 2)
+	m.reload()
+}
+
+// reload continues with the stored state. Unless a write has failed, that is the model's state without its locks.
+func (m *model) reload() {
 	for o := range m.records {
 		old := m.records[o]
 		m.records[o] = m.stored(o)
+		if !m.unstored && !old.inDoubt && !old.missing && isTerminal(old.state) != isTerminal(m.records[o].state) {
+			m.t.Fatalf("offset %d is stored as %+v, but was %+v", o, m.records[o], old)
+		}
 		m.records[o].missing, m.records[o].durable = old.missing, old.durable
 	}
 	m.unstored = false
@@ -271,12 +341,12 @@ func (m *model) compare() {
 		}
 		switch {
 		case want.missing && (got.state == available || got.state == archived):
-		case isTerminal(want.state) != isTerminal(got.state),
+		case isTerminal(want.state) != isFinished(got.state),
 			!isTerminal(want.state) && (got.state != want.state || got.count != want.count),
 			want.state == acquired && got.holder.ID != want.holder:
 			m.t.Fatalf("offset %d is %+v, want %+v", o, got, want)
 		case want.durable && stored.state != archived,
-			!m.unstored && (stored.state != wantStored.state || stored.state == available && stored.count != wantStored.count):
+			!m.unstored && !want.inDoubt && (stored.state != wantStored.state || stored.state == available && stored.count != wantStored.count):
 			m.t.Fatalf("offset %d is stored as %+v, but is %+v", o, stored, want)
 		}
 	}
@@ -297,4 +367,25 @@ func (m *model) drain() {
 		m.acknowledge(c, acks)
 	}
 	m.wantStart(m.end())
+}
+
+// checkLetters checks that each record of a drained partition was accepted, was deleted, or has a dead letter.
+func (m *model) checkLetters() {
+	if m.settings.Load().DeadLetterTopic == "" {
+		return
+	}
+	hasLetter := map[int64]bool{}
+	for _, text := range m.store.letters {
+		var first, last int64
+		_, err := fmt.Sscanf(text, "%d-%d", &first, &last)
+		m.must(err)
+		for o := first; o <= last; o++ {
+			hasLetter[o] = true
+		}
+	}
+	for o, r := range m.records {
+		if !r.missing && !m.accepted[int64(o)] && !hasLetter[int64(o)] {
+			m.t.Fatalf("offset %d was given up without a dead letter", o)
+		}
+	}
 }
