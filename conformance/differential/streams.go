@@ -159,6 +159,8 @@ func (g *streamsScenario) beat(m *streamsMember) string {
 		g.intentional = true
 	}
 	if resp.ErrorCode != 0 {
+		// Kafka 4.4.0 gives a static member's target to the member ID of a rejected join (KAFKA-21515).
+		g.reassigned = g.reassigned || m.instance != nil && req.MemberEpoch == 0 && req.MemberID != m.id && g.isPresent(m)
 		return text
 	}
 	if resp.ActiveTasks != nil {
