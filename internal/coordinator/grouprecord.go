@@ -42,3 +42,6 @@ func ReplayGroupRecord[K ~int16](
 	apply()
 	return k, nil
 }
+
+// FirstGroupEpoch is the epoch and the target epoch of a new consumer, share or streams group.
+const FirstGroupEpoch = 1

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 )
 
@@ -86,14 +87,11 @@ func (c *counts[K]) keys(yield func(K) bool) {
 	}
 }
 
-// firstEpoch is the epoch and the target epoch of a new group.
-const firstEpoch = 1
-
 // NewGroup returns an empty group that has no records in the log yet.
 func NewGroup(id string) *Group {
 	return &Group{
-		id: id, epochs: epochs{Epoch: firstEpoch, TargetEpoch: firstEpoch, hashedAt: -1}, members: map[string]*Member{}, resolved: map[string]*Resolved{},
-		static: map[string]string{},
+		id: id, epochs: epochs{Epoch: coordinator.FirstGroupEpoch, TargetEpoch: coordinator.FirstGroupEpoch, hashedAt: -1},
+		members: map[string]*Member{}, resolved: map[string]*Resolved{}, static: map[string]string{},
 	}
 }
 

@@ -27,7 +27,7 @@ func (g *Group) replayTombstone(k keyType, name string) {
 	case k == keyLegacy:
 		g.legacy = false
 	case k == keyTargetEpoch: // compaction may have removed the group's own tombstone, and a new group has no such record
-		g.TargetEpoch, g.targetMs = firstEpoch, 0
+		g.TargetEpoch, g.targetMs = coordinator.FirstGroupEpoch, 0
 	case k == keyPattern:
 		g.resolve(name, nil)
 	case k == keyMember:

@@ -291,6 +291,7 @@ func (h *harness) stateOf(t *rapid.T) string {
 // settle ends the faults, waits until the members of crashed processes have expired, and checks the result.
 func (c *consumerModel) settle(t *rapid.T) {
 	c.hold, c.failAs = false, nil
+	c.commit()
 	t.Log("the faults end")
 	c.rounds(t, 200, time.Second)
 	c.checkHoldersInLog(t)

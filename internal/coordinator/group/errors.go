@@ -35,6 +35,10 @@ var (
 	ErrNoMemberEpochs            = errors.New("members that use the consumer protocol must use OffsetCommit version 9 or later")
 )
 
+// errGroupGone makes a member join again if its group has expired, or was deleted or converted, while the member was
+// unreachable. Clients treat Kafka's GROUP_ID_NOT_FOUND as fatal.
+var errGroupGone = fmt.Errorf("%w: its group no longer exists", ErrUnknownMemberID)
+
 // errProtocolsUnknown makes a client repeat its JoinGroup after a backoff.
 var errProtocolsUnknown = fmt.Errorf("%w: the protocols of the group's members are not known yet", coordinator.ErrLoading)
 

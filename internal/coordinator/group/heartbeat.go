@@ -117,8 +117,7 @@ func (s *Shard) ConsumerHeartbeat(step *coordinator.Step, r *HeartbeatRequest, r
 	case g.consumer() != nil:
 		s.applyHeartbeat(step, s.beginChange(step, g), r, reply)
 	case r.Epoch > 0 && (g == nil || g.kind() == typeClassic):
-		// The group was downgraded or deleted after the member had expired. Kafka's GROUP_ID_NOT_FOUND would stop the client.
-		reply(HeartbeatResponse{Err: ErrUnknownMemberID})
+		reply(HeartbeatResponse{Err: errGroupGone})
 	case r.Epoch != consumer.EpochJoin || g != nil && g.kind() != typeClassic:
 		reply(HeartbeatResponse{Err: errWrongType(g, typeConsumer)})
 	case g == nil && !s.makeRoom(1):

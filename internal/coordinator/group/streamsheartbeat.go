@@ -15,10 +15,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
-// errGroupGone makes a member join again if its group has expired or was deleted while the member was unreachable. Clients
-// treat Kafka's GROUP_ID_NOT_FOUND as fatal.
-var errGroupGone = fmt.Errorf("%w: its group no longer exists", ErrUnknownMemberID)
-
 // A StreamsRequest is a StreamsGroupHeartbeat request.
 type StreamsRequest struct {
 	Group     string

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 )
@@ -84,7 +85,10 @@ func (m *Member) due(img *metadata.Image) consumer.Assignment {
 
 // NewGroup returns an empty group that has no records in the log yet.
 func NewGroup(id string) *Group {
-	return &Group{id: id, header: header{Epoch: 1, TargetEpoch: 1, checkedAt: unchecked}, members: map[string]*Member{}, subscribed: map[string]int{}}
+	return &Group{
+		id: id, header: header{Epoch: coordinator.FirstGroupEpoch, TargetEpoch: coordinator.FirstGroupEpoch, checkedAt: unchecked},
+		members: map[string]*Member{}, subscribed: map[string]int{},
+	}
 }
 
 // Size returns the number of members.

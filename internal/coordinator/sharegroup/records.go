@@ -159,6 +159,8 @@ func (g *Group) replayTombstone(k keyType, memberID string) {
 	switch {
 	case k == keyTopics:
 		g.topics = nil
+	case k == keyTargetEpoch: // compaction may have removed the group's own tombstone, and a new group has no such record
+		g.TargetEpoch, g.targetMs = coordinator.FirstGroupEpoch, 0
 	case !k.hasMember() || g.members[m.ID] == nil:
 	case k == keyMember:
 		g.put(m.ID, nil)

@@ -219,3 +219,12 @@ func TestModel(t *testing.T) {
 		t.Errorf("after its tombstones, the group is %+v", loaded)
 	}
 }
+
+// A group that is created again must not inherit the target epoch if compaction has removed the old one's own tombstone.
+func TestTombstoneResetsTargetEpoch(t *testing.T) {
+	g := NewGroup("g")
+	g.TargetEpoch = 8
+	if _, err := g.Replay(coordinator.Record{Key: keyTargetEpoch.of("g")}); err != nil || g.TargetEpoch != 1 {
+		t.Errorf("got target epoch %d and %v, want 1", g.TargetEpoch, err)
+	}
+}

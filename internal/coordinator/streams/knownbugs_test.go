@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/gregor-kafka/gregor/internal/coordinator"
 )
 
 // The instances of one application list their copartition groups, and the topics in them, in different orders.
@@ -133,4 +135,7 @@ func TestKAFKA21102(t *testing.T) {
 	for first := 0; tombstones[first].Key[1] != byte(keyEpoch); first++ {
 		f.want("members", f.replayed(slices.Concat(f.log, tombstones[first:])).Size(), 0)
 	}
+	withoutOwn := slices.DeleteFunc(tombstones, func(r coordinator.Record) bool { return r.Key[1] == byte(keyEpoch) })
+	f.want("target epoch before the deletion", f.TargetEpoch, int32(2))
+	f.want("target epoch for a new group of the name", f.replayed(slices.Concat(f.log, withoutOwn)).TargetEpoch, int32(1))
 }

@@ -23,6 +23,8 @@ func (g *Group) replayTombstone(k keyType, name string) {
 	switch old := g.members[name]; {
 	case k == keyTopology:
 		g.Topology = nil
+	case k == keyTargetEpoch: // compaction may have removed the group's own tombstone, and a new group has no such record
+		g.TargetEpoch, g.targetMs = coordinator.FirstGroupEpoch, 0
 	case k == keyMember:
 		g.put(name, nil)
 	case k == keyTarget && old != nil:
