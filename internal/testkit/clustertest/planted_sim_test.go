@@ -98,7 +98,7 @@ var racePlants = []planted.Fault{
 	{Name: "a change is forwarded again", Seed: 1, Symptom: `was forwarded again`, Changes: [][3]string{
 		{"../../api/forward.go", "case mayBeProcessed && a.changesMetadata():", "case false:"},
 	}},
-	{Name: "a deposed controller reports a change as not processed", Seed: 1, Symptom: `was executed twice`, Changes: [][3]string{
+	{Name: "a deposed controller reports a change as not processed", Seed: 3, Symptom: `was executed twice`, Changes: [][3]string{
 		{"../../controller/controller.go", "case v.changes && errors.Is(err, quorum.ErrOutcomeUnknown):", "case false:"},
 	}},
 	{Name: "followers do not flush", Seed: 16, Symptom: `(is lost|lacks committed records)`, Changes: [][3]string{
