@@ -149,9 +149,8 @@ func (c *Coordinator) Add(ctx context.Context, r *AddRequest) []error {
 		if err := c.memory.admitPartitions(x, next, r.By); err != nil {
 			return x, false, err
 		}
-		// Adding a partition that the transaction already has needs no write.
 		changed := x.State != Ongoing || len(next.Partitions) > len(x.Partitions)
-		return next, changed, nil
+		return next, changed || writesRepeats(r.Version), nil
 	})
 	c.o.Memory.Warn(c.o.Logger, err, r.By)
 	errs := make([]error, len(r.Partitions))
@@ -163,6 +162,11 @@ func (c *Coordinator) Add(ctx context.Context, r *AddRequest) []error {
 	}
 	return errs
 }
+
+// writesRepeats reports whether a request of a transaction version is written even if it changes nothing. Before version
+// 2, consecutive transactions have the same epoch. A replaced coordinator would then take a request for a repetition
+// from the last transaction that it knows, and only a write shows that it has been replaced.
+func writesRepeats(version int16) bool { return version < 2 }
 
 // An EndRequest commits or aborts a transaction.
 type EndRequest struct {
@@ -179,9 +183,9 @@ func (c *Coordinator) End(ctx context.Context, r *EndRequest) (Producer, error) 
 	x, err := c.changeWithNewID(ctx, r.ID, func(newID int64) transition {
 		return func(x Transaction, nowMs int64) (Transaction, bool, error) {
 			next, err := x.ended(r, newID, nowMs)
-			// A retry for a complete transaction needs no write, unless it gets a new producer ID or resets a loss.
+			// A retry for a complete transaction changes nothing, unless it gets a new producer ID or resets a loss.
 			changed := next.State != x.State || next.Producer != x.Producer || next.loss != x.loss
-			return next, changed, err
+			return next, changed || writesRepeats(r.Version), err
 		}
 	})
 	if err != nil {

@@ -23,13 +23,14 @@ func (h *harness) wantAppendError(got any) {
 	h.want(errors.Is(got.(error), errNotEnoughReplicas), true)
 }
 
-// TestCommitLifecycle checks the records and markers of a transaction, and that retries write nothing.
+// TestCommitLifecycle checks the records and markers of a transaction, and that retries of version 2 write nothing.
 func TestCommitLifecycle(t *testing.T) {
 	withHarness(t, func(h *harness) {
 		h.Lead(0, 3)
 		p, offsets := Producer{1, 0}, topic.Partition{Topic: topic.ConsumerOffsets, Partition: 9}
 		h.want(h.init(NoProducer), p)
-		h.want([]error{h.add(p), h.add(p)}, []error{nil, nil})
+		again := &AddRequest{ID: "x", Producer: p, Partitions: partitions, Version: 2}
+		h.want([]error{h.add(p), h.Add(h.t.Context(), again)[0]}, []error{nil, nil})
 		h.want(h.Add(h.t.Context(), &AddRequest{ID: "x", Producer: p, Partitions: []topic.Partition{offsets}}), []error{nil})
 		h.want(h.end(p, true, 2), Producer{1, 1})
 		h.want(h.state(), PrepareCommit) // the response does not wait for the markers
@@ -89,7 +90,7 @@ func TestFailedAppendChangesNothing(t *testing.T) {
 
 		// The failed writes have not canceled the transaction timeout.
 		time.Sleep(pastTimeout)
-		h.want(h.logged(), []string{"Empty 2/0", "Ongoing 2/0", "PrepareAbort 2/1", "CompleteAbort 2/1"})
+		h.want(h.logged(), []string{"Empty 2/0", "Ongoing 2/0", "Ongoing 2/0", "PrepareAbort 2/1", "CompleteAbort 2/1"})
 	})
 }
 
@@ -206,7 +207,7 @@ func TestCompletionSharesTheNextWrite(t *testing.T) {
 		}))
 		h.want([]any{h.state(), h.add(p)}, []any{PrepareCommit, nil})
 
-		// A retry writes nothing of its own, and a request may also have given up.
+		// A retry shares the write too, and a request may also have given up.
 		h.want([]any{whileMarking(func() any { return h.end(p, true, 0) }), h.state(), h.add(p)}, []any{p, CompleteCommit, nil})
 		ctx, cancel := context.WithTimeout(h.t.Context(), time.Microsecond)
 		defer cancel()
@@ -332,5 +333,16 @@ func TestDurationsAreRecorded(t *testing.T) {
 		h.want(h.end(p, false, 2), Producer{100, 4})
 		time.Sleep(time.Second)
 		h.want([]int64{h.Times.Committed.Count(), h.Times.Aborted.Count()}, []int64{2, 1})
+	})
+}
+
+// A request that needs the completion of a transaction fails with that write, instead of repeating it without a backoff.
+func TestFailedCompletionFailsTheRequest(t *testing.T) {
+	withHarness(t, func(h *harness) {
+		p := h.begin(0)
+		h.want([]any{h.add(p), h.end(p, true, 2)}, []any{nil, Producer{100, 1}})
+		h.failAppends(errNotEnoughReplicas)
+		h.wantAppendError(h.end(p, true, 2))
+		h.want(h.end(p, true, 2), Producer{100, 1})
 	})
 }

@@ -1,7 +1,6 @@
 package txn
 
 import (
-	"errors"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -40,7 +39,7 @@ func (c *client) call(request func() any) any {
 		synctest.Wait()
 		got := request()
 		err, _ := got.(error)
-		if _, failed := errors.AsType[*AppendError](err); failed || err == ErrConcurrent || err == coordinator.ErrNotCoordinator || err == errNoController {
+		if isRetriable(err) {
 			continue
 		}
 		if p, ok := got.(Producer); ok && p.isExhausted() && c.version == 2 {
@@ -146,6 +145,7 @@ func TestStoredExhaustedEpoch(t *testing.T) {
 		withHarness(t, func(h *harness) {
 			x := deadTransaction("x").withPartitions(partitions, 2, time.Now().UnixMilli())
 			x.Producer, x.State = exhausted, c.state
+			x.lastEpoch = x.impliedLastEpoch()
 			h.load(x)
 			time.Sleep(time.Second)
 			h.want([]any{h.add(c.holder), h.end(c.holder, true, 2), h.end(c.holder, true, 0)}, slices.Repeat([]any{ErrFenced}, 3))
@@ -177,4 +177,40 @@ func TestRecordVersion(t *testing.T) {
 	if want := []byte{0, 0, 1}; !slices.Equal(got, want) {
 		t.Errorf("versions %v, want %v", got, want)
 	}
+}
+
+// Once a producer has begun a transaction, requests with the epoch before its own are no retries. They are late copies,
+// or come from the instance that it has replaced.
+func TestRetriesEndWithTheNextTransaction(t *testing.T) {
+	for _, epoch := range []int16{5, maxProducerEpoch} {
+		for _, commit := range []bool{true, false} {
+			withHarness(t, func(h *harness) {
+				old := h.begin(epoch)
+				p := h.init(old).(Producer)
+				h.want([]any{h.add(p), h.end(p, commit, 0), h.end(p, commit, 0)}, []any{nil, p, p})
+				for range 2 {
+					h.want([]any{h.init(old), h.end(old, commit, 2), h.end(p, commit, 0)}, []any{ErrFenced, ErrFenced, p})
+					h.failover()
+				}
+			})
+		}
+	}
+}
+
+// A producer also gets a new producer ID after a loss and after its ID has expired. It may miss that response too.
+func TestRetryGetsTheSameNewProducerID(t *testing.T) {
+	old := Producer{100, 9}
+	f := func(prepare func(*harness), request func(*harness) any) {
+		t.Helper()
+		withHarness(t, func(h *harness) {
+			prepare(h)
+			h.want([]any{request(h), request(h)}, []any{Producer{1, 0}, Producer{1, 0}})
+			h.failover()
+			h.want([]any{request(h), h.init(Producer{100, 8})}, []any{Producer{1, 0}, ErrFenced})
+		})
+	}
+	lose := func(h *harness) { h.loadState(afterCrash, CompleteCommit, 2) }
+	f(lose, func(h *harness) any { return h.init(old) })
+	f(lose, func(h *harness) any { return h.end(old, false, 2) })
+	f(func(h *harness) { h.Lead(0, 0) }, func(h *harness) any { return h.init(old) })
 }

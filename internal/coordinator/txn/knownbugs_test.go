@@ -35,3 +35,17 @@ func TestKAFKA21181(t *testing.T) {
 		h.want([]any{len(list), summary(list[0]), err}, []any{1, "Empty 100/5", nil})
 	})
 }
+
+// Before transaction version 2, the state of a replaced coordinator can look as if a new request had already been
+// executed. It must not report the commit of a transaction that it has never seen.
+func TestReplacedCoordinatorAcknowledgesNothingOfVersion1(t *testing.T) {
+	withHarness(t, func(h *harness) {
+		p := h.begin(5)
+		h.want(h.add(p), nil)
+		h.failAppends(errNotEnoughReplicas)
+		h.wantAppendError(h.add(p))
+		h.want([]any{h.end(p, true, 0), h.end(p, true, 0)}, []any{p, p})
+		h.failAppends(errNotEnoughReplicas)
+		h.wantAppendError(h.end(p, true, 0))
+	})
+}

@@ -62,15 +62,22 @@ func (x Transaction) isBehind(p Producer) bool {
 	return p.Epoch > x.Producer.Epoch || isAbortedEpoch
 }
 
-// needsEarlySync reports whether a change gives the transactional ID to a producer, or shows for the first time that
-// this producer uses transaction version 2. Once these are synced, a power loss can take an epoch only from an ID whose
-// stored state has that version. Before version 2, it also reports the end of a transaction: a coordinator that has
-// lost this record repeats the marker, which partitions cannot tell from that of the producer's next transaction.
+// needsEarlySync reports whether a change gives the transactional ID to a producer, gives that producer a new producer
+// ID, or shows for the first time that it uses transaction version 2. Once these are synced, a power loss can take an
+// epoch only from an ID whose stored state has that version. Before version 2, it also reports the end of a
+// transaction: a coordinator that has lost this record repeats the marker, which partitions cannot tell from that of
+// the producer's next transaction.
 func needsEarlySync(from, to Transaction) bool {
-	if to.version < 2 {
-		return to.State == Empty || to.State == CompleteCommit || to.State == CompleteAbort
+	givesProducerID := to.completed().Producer.ID != from.completed().Producer.ID
+	switch {
+	case to.State == Dead:
+		return false
+	case to.State == Empty || givesProducerID:
+		return true
+	case to.version < 2:
+		return to.State == CompleteCommit || to.State == CompleteAbort
 	}
-	return to.State == Empty || from.State == Empty
+	return from.State == Empty || from.version < 2
 }
 
 // syncSoon syncs the shard's log in the background. Calls that arrive during a sync share the next one.

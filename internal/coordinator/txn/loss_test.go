@@ -197,3 +197,27 @@ func TestCommitsAreNotSynced(t *testing.T) {
 		h.want(h.logged()[:h.synced], []string{"Empty 100/5", "Ongoing 100/5"})
 	})
 }
+
+// The abort of a transaction must not hide a loss, also if transaction.version has been lowered.
+func TestInitAfterLossAndDowngrade(t *testing.T) {
+	withHarness(t, func(h *harness) {
+		h.level = 0
+		h.loadState(afterCrash, Ongoing, 2)
+		h.want(h.init(Producer{100, 9}), Producer{1, 0})
+	})
+}
+
+// A coordinator that has lost a new producer ID could only fence its producer.
+func TestNewProducerIDIsSyncedAtOnce(t *testing.T) {
+	withHarness(t, func(h *harness) {
+		p := h.begin(maxProducerEpoch)
+		synctest.Wait()
+		h.want(h.synced, 1) // the previous coordinator may have written one
+		h.want(h.Add(h.t.Context(), &AddRequest{ID: "x", Producer: p, Partitions: partitions, Version: 2})[0], nil)
+		synctest.Wait()
+		h.want(h.end(p, true, 2), Producer{1, 0})
+		synctest.Wait()
+		h.want(h.synced, 3)
+		h.want(h.add(Producer{1, 1}), ErrFenced) // not ErrOtherProducer, although the markers were still pending
+	})
+}

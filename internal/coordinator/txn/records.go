@@ -41,13 +41,16 @@ func AppendPartitions(list []topic.Partition, name string, numbers []int32) []to
 }
 
 // impliedLastEpoch returns the lastEpoch of a record that has no extension.LastEpochTag. With transaction version 2,
-// every commit and abort bumps the epoch, so the last epoch is the current one minus 1.
+// every commit and abort bumps the epoch. A producer ID is normally replaced because its epochs are used up.
 func (x Transaction) impliedLastEpoch() int16 {
 	bumpedByEnd := x.version >= 2 && x.State != Empty && x.State != Ongoing
-	if !bumpedByEnd || x.Producer.Epoch < 0 {
-		return -1
+	switch {
+	case x.isJustRotated() && (bumpedByEnd || x.State == Empty):
+		return maxProducerEpoch
+	case bumpedByEnd && x.Producer.Epoch > 0:
+		return x.Producer.Epoch - 1
 	}
-	return x.Producer.Epoch - 1
+	return -1
 }
 
 // mayBeRetried reports whether x is in a state that an InitProducerId request can lead to.
@@ -63,10 +66,10 @@ func (x Transaction) storesLastEpoch() bool {
 
 // needsTags reports whether the record of x has information that version 0 of the value cannot store.
 func (x Transaction) needsTags() bool {
-	// The previous producer ID identifies a retry only until the first bump of the new ID; see rotatedFrom.
-	justRotated := x.previousID >= 0 && x.Producer.Epoch == 0
-	rotates := x.nextID >= 0 || justRotated
-	return x.storesLastEpoch() || x.loss != noLoss || rotates
+	// The previous producer ID identifies a retry only until the first bump of the new ID; see hasJustReplaced.
+	rotates := x.nextID >= 0 || x.isJustRotated()
+	bumpsAtEnd := x.version >= 2 // a producer learns only later that transaction.version was lowered
+	return x.storesLastEpoch() || x.loss != noLoss || rotates || bumpsAtEnd
 }
 
 // record encodes x as a TransactionLogKey and a TransactionLogValue for the given level of transaction.version. Level 0

@@ -116,6 +116,9 @@ func (s *shard) Loaded(step *coordinator.Step) {
 	for _, e := range s.ids {
 		s.schedule(step, e, s.o.OverdueDelay)
 	}
+	if len(s.ids) > 0 {
+		s.syncSoon(step) // the last records may need it (see needsEarlySync), and this shard has not committed them
+	}
 }
 
 // All IDs of a shard can be due at once after a downtime. Acting on them takes several times their own memory, so the
@@ -243,8 +246,7 @@ func (s *shard) apply(step *coordinator.Step, id string, r transition, reply fun
 		reply(e.busy())
 	case e.markersWritten && (err != nil || !write):
 		// The result rests on the completion, which has to be committed first.
-		s.write(step, e, e.completed(), func(result) {})
-		reply(e.busy())
+		s.completeFirst(step, e, reply)
 	case rejected && !s.o.Frozen: // a frozen shard does not make the write that would confirm the rejection
 		s.reject(step, result{Transaction: next, err: err}, reply)
 	case err != nil || !write:
@@ -254,6 +256,19 @@ func (s *shard) apply(step *coordinator.Step, id string, r transition, reply fun
 	default:
 		s.write(step, e, next, reply)
 	}
+}
+
+// completeFirst writes the completion of a transaction, and then has the request run again. If the write fails, so does
+// the request, which would otherwise repeat the write without a backoff.
+func (s *shard) completeFirst(step *coordinator.Step, e *entry, reply func(result)) {
+	again := e.busy()
+	s.write(step, e, e.completed(), func(written result) {
+		if written.err != nil {
+			reply(written)
+			return
+		}
+		reply(again)
+	})
 }
 
 // reject replies with a rejection once a write has confirmed that this broker still leads the partition. A rejection

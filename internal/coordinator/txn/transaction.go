@@ -54,7 +54,7 @@ type Transaction struct {
 
 	updatedMs          int64
 	previousID, nextID int64 // producer IDs before and after a rotation; else -1
-	lastEpoch          int16 // the epoch before the last bump, which identifies a retried InitProducerId; else -1
+	lastEpoch          int16 // the epoch of the producer that may retry (see hasJustReplaced); else -1
 	version            int16 // transaction version of the last change
 	loss               loss
 }
@@ -76,10 +76,21 @@ func deadTransaction(id string) Transaction {
 
 func (x Transaction) isPrepared() bool { return x.State == PrepareCommit || x.State == PrepareAbort }
 
-// rotatedFrom reports whether x has just received a new producer ID because p had exhausted its epochs.
-func (x Transaction) rotatedFrom(p Producer) bool {
-	return x.hasPreviousID(p) && p.Epoch >= maxProducerEpoch && x.Producer.Epoch == 0
+// hasJustReplaced reports whether x.Producer is the successor of p, and has not begun a transaction yet. p may then have
+// missed the response with its successor, so its InitProducerId or EndTxn is a retry. A new instance succeeds nobody.
+func (x Transaction) hasJustReplaced(p Producer) bool {
+	switch {
+	case x.lastEpoch < 0:
+		return false
+	case x.isJustRotated():
+		// The record does not say whether the previous producer had the epoch that is reserved for markers.
+		return x.hasPreviousID(p) && min(p.Epoch, maxProducerEpoch) == min(x.lastEpoch, maxProducerEpoch)
+	}
+	return p == Producer{x.Producer.ID, x.lastEpoch}
 }
+
+// isJustRotated reports whether x has the first epoch of a producer ID that has replaced another.
+func (x Transaction) isJustRotated() bool { return x.previousID >= 0 && x.Producer.Epoch == 0 }
 
 // hasPreviousID reports whether p has the producer ID that x had before its last rotation.
 func (x Transaction) hasPreviousID(p Producer) bool { return p.ID >= 0 && p.ID == x.previousID }
@@ -89,7 +100,6 @@ func (x Transaction) rotated(newID int64) Transaction {
 	x.previousID = x.Producer.ID
 	x.Producer = Producer{newID, 0}
 	x.nextID = -1
-	x.lastEpoch = -1
 	return x
 }
 
@@ -101,16 +111,10 @@ func (x Transaction) rotated(newID int64) Transaction {
 // After a loss, partitions may know higher epochs than x does. The ID then gets a new producer ID, unless expected
 // shows that x is current.
 func (x Transaction) initialized(expected Producer, timeoutMs int32, newID int64, level int16) (Transaction, error) {
-	if x.isBehind(expected) {
-		// Its epoch is from records that the coordinator has lost. It continues like a new producer, and is not fenced.
-		expected = NoProducer
-	}
-	isNewProducer := expected == NoProducer
+	// A producer whose epoch is from records that the coordinator has lost continues like a new one, and is not fenced.
+	isNewProducer := expected == NoProducer || x.isBehind(expected)
 	exists := x.State != Dead
-	// The request has already bumped the epoch or replaced the producer ID, but the producer has not got the response.
-	// That is impossible once a transaction is ongoing in the new epoch.
-	wasReplaced := expected == Producer{x.Producer.ID, x.lastEpoch} || x.rotatedFrom(expected)
-	retry := !isNewProducer && x.State != Ongoing && wasReplaced
+	retry := !isNewProducer && x.State != Ongoing && x.hasJustReplaced(expected)
 	mayTakeOver := isNewProducer || expected == x.Producer || retry
 	usedUp := x.Producer.Epoch >= maxProducerEpoch
 	// After a loss, partitions may know a higher epoch than the next one, and would fence the new producer.
@@ -133,8 +137,10 @@ func (x Transaction) initialized(expected Producer, timeoutMs int32, newID int64
 		return x, errNeedsID
 	default:
 		x = x.rotated(newID)
-		if isNewProducer && usedUp {
-			x.previousID = -1 // the previous producer is fenced, and its requests must not be mistaken for retries
+		x.lastEpoch = expected.Epoch
+		if expected != NoProducer || usedUp {
+			// An expired ID has no other trace of the producer. Kafka would take a fenced one with the last epoch for a retry.
+			x.previousID = expected.ID
 		}
 	}
 	x.State = Empty
@@ -148,7 +154,7 @@ func (x Transaction) initialized(expected Producer, timeoutMs int32, newID int64
 // the level of the feature transaction.version.
 func (x Transaction) fenced(level int16) Transaction {
 	x.State = PrepareAbort
-	x.version = level
+	x.version = max(level, x.version) // a lowered level must not hide that EndTxn has bumped epochs; see mayLackEpochs
 	return x.bumped()
 }
 
@@ -174,8 +180,9 @@ func (x Transaction) checkCanWrite(p Producer) error {
 func (x Transaction) checkProducer(p Producer) error {
 	// A producer with the ID from before a rotation has owned the transactional ID, so it is fenced and not unknown.
 	hasKnownID := p.ID == x.Producer.ID || x.hasPreviousID(p)
+	hasNextID := p.ID >= 0 && p.ID == x.nextID // in any epoch, because a power loss may have taken later transactions
 	switch {
-	case x.isPrepared() && p == x.completed().Producer:
+	case x.isPrepared() && (p == x.Producer || hasNextID):
 		// EndTxn has returned this producer, whose ID may be new. It becomes current once the markers are written.
 		return ErrConcurrent
 	case x.State == Dead || !hasKnownID:
@@ -185,8 +192,6 @@ func (x Transaction) checkProducer(p Producer) error {
 	case x.isBehind(p):
 		// A leader has aborted records of this epoch, so the producer must not commit the rest of its transaction.
 		return ErrFenced
-	case x.isPrepared():
-		return ErrConcurrent
 	}
 	return nil
 }
@@ -202,6 +207,7 @@ func (x Transaction) withPartitions(partitions []topic.Partition, version int16,
 	if x.State != Ongoing {
 		x.State = Ongoing
 		x.StartMs = nowMs
+		x.lastEpoch = -1 // the producer knows its epoch, so a request with the previous one is a late copy
 	}
 	all := slices.Concat(x.Partitions, partitions)
 	slices.SortFunc(all, topic.Partition.Compare)
@@ -295,8 +301,7 @@ func (x Transaction) isEndRetry(r *EndRequest) (bool, error) {
 	}
 	// Ending a transaction bumps the epoch or replaces the producer ID, so a retry has the producer from before that.
 	decided := x.State != Ongoing && x.State != Empty
-	hasPreviousEpoch := p.Epoch >= 0 && p == Producer{x.Producer.ID, x.Producer.Epoch - 1}
-	if decided && (x.rotatedFrom(p) || hasPreviousEpoch) {
+	if decided && x.hasJustReplaced(p) {
 		return true, nil
 	}
 	return false, x.checkProducer(p)

@@ -36,9 +36,12 @@ func wantOutcome(t *testing.T, what string, x Transaction, err error, want any) 
 func endChecker(t *testing.T, version int16, p Producer) func(state State, commit, abort any) {
 	return func(state State, commit, abort any) {
 		t.Helper()
-		x, err := inState(state).ended(&EndRequest{"x", p, true, version}, -1, 2000)
+		before := inState(state)
+		before.version = version
+		before.lastEpoch = before.impliedLastEpoch()
+		x, err := before.ended(&EndRequest{"x", p, true, version}, -1, 2000)
 		wantOutcome(t, "commit in "+state.String(), x, err, commit)
-		x, err = inState(state).ended(&EndRequest{"x", p, false, version}, -1, 2000)
+		x, err = before.ended(&EndRequest{"x", p, false, version}, -1, 2000)
 		wantOutcome(t, "abort in "+state.String(), x, err, abort)
 	}
 }

@@ -35,7 +35,9 @@ type harness struct {
 	level       int16      // level of transaction.version
 	leaderEpoch int32
 	tail        Tail
-	synced      int // number of batches
+	synced      int                                         // number of batches
+	isDeposed   bool                                        // another broker leads the partition, so no append succeeds
+	onMarker    func(coordinator.Marker, []topic.Partition) // if not nil, it is called with mu held
 
 	appendErrs       []error           // returned by the next appends, which write nothing; nil entries succeed
 	markedPartitions []topic.Partition // of the latest marker
@@ -49,17 +51,19 @@ var partitions = []topic.Partition{{Topic: "b"}, {Topic: "a", Partition: 1}, {To
 const markerDelay = 30 * time.Millisecond
 
 func withHarness(t *testing.T, test func(*harness)) {
-	bubble.Test(t, func(t *testing.T) {
-		h := &harness{t: t, level: 2}
-		h.Coordinator = New(Options{
-			Log: h, WriteMarkers: h.writeMarkers, Partitions: func() int32 { return 1 }, Level: func() int16 { return h.level },
-			Sync: h.sync, Tail: func(int32) Tail { return h.tail }, HasPartition: func(p topic.Partition) bool { return p.Topic != "deleted" },
-			NewProducerID: h.newID, ReadsTags: func() bool { return true },
-			MaxTimeout: time.Hour, Expiration: 24 * time.Hour, OverdueDelay: 5 * time.Second, ConcurrentWait: 100 * time.Millisecond, Logger: slog.New(slog.DiscardHandler),
-		})
-		defer h.Close()
-		test(h)
+	bubble.Test(t, func(t *testing.T) { test(newHarness(t)) })
+}
+
+func newHarness(t *testing.T) *harness {
+	h := &harness{t: t, level: 2}
+	h.Coordinator = New(Options{
+		Log: h, WriteMarkers: h.writeMarkers, Partitions: func() int32 { return 1 }, Level: func() int16 { return h.level },
+		Sync: h.sync, Tail: func(int32) Tail { return h.tail }, HasPartition: func(p topic.Partition) bool { return p.Topic != "deleted" },
+		NewProducerID: h.newID, ReadsTags: func() bool { return true },
+		MaxTimeout: time.Hour, Expiration: 24 * time.Hour, OverdueDelay: 5 * time.Second, ConcurrentWait: 100 * time.Millisecond, Logger: slog.New(slog.DiscardHandler),
 	})
+	t.Cleanup(h.Close)
+	return h
 }
 
 var errNoController = errors.New("no producer IDs available")
@@ -77,6 +81,9 @@ func (h *harness) newID(context.Context) (int64, error) {
 func (h *harness) Append(_ context.Context, _ topic.Partition, _ int32, batch []byte, _ coordinator.AppendOptions) (coordinator.Appended, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if h.isDeposed {
+		return coordinator.Appended{}, errors.New("another broker leads the partition")
+	}
 	if len(h.appendErrs) > 0 {
 		err := h.appendErrs[0]
 		h.appendErrs = h.appendErrs[1:]
@@ -129,7 +136,11 @@ func (h *harness) AwaitCommitted(ctx context.Context, _ topic.Partition) error {
 func (h *harness) Replay(_ context.Context, _ topic.Partition, visit func(record.Batch) error) (err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	var offset int64
 	for _, b := range h.batches {
+		b = slices.Clone(b)
+		b.SetBaseOffset(offset)
+		offset = b.LastOffset() + 1
 		err = errors.Join(err, visit(b))
 	}
 	return err
@@ -144,6 +155,9 @@ func (h *harness) writeMarkers(ctx context.Context, m coordinator.Marker, partit
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		h.markers, h.markedPartitions = append(h.markers, m), partitions
+		if h.onMarker != nil {
+			h.onMarker(m, partitions)
+		}
 	case <-ctx.Done():
 	}
 }
@@ -311,46 +325,6 @@ func TestOverdueWhenLoaded(t *testing.T) {
 		h.want(len(h.markersAfter(4*time.Second)), 0)
 		h.want(len(h.markersAfter(2*time.Second)), 1)
 	})
-}
-
-// TestModel injects failed and uncertain appends, coordinator failovers, lost responses and epoch exhaustion. Each
-// transaction must get exactly the markers for its outcome before the next transaction begins.
-func TestModel(t *testing.T) {
-	for seed := range uint64(200) {
-		withHarness(t, func(h *harness) {
-			h.faults = rand.New(rand.NewPCG(seed, 0))
-			rng, version, leaderEpoch := rand.New(rand.NewPCG(seed, 1)), int16(seed%2*2), int32(0)
-			retryUntilDone := func(request func() any) any {
-				for range 300 {
-					synctest.Wait()
-					if rng.IntN(8) == 0 {
-						leaderEpoch++
-						h.Lead(0, leaderEpoch)
-					}
-					got := request()
-					err, _ := got.(error)
-					if _, failed := errors.AsType[*AppendError](err); !failed && err != ErrConcurrent && err != coordinator.ErrNotCoordinator && rng.IntN(3) > 0 {
-						h.want(err, nil)
-						return got
-					}
-				}
-				h.t.Fatalf("seed %d: a request still fails after 300 retries", seed)
-				return nil
-			}
-			p := h.begin(maxProducerEpoch - 4)
-			retryUntilDone(func() any { return h.add(p) })
-			for range 10 {
-				want := coordinator.Marker{ProducerID: p.ID, ProducerEpoch: p.Epoch + version/2, Commit: rng.IntN(2) == 0, TransactionVersion: version}
-				p = retryUntilDone(func() any { return h.end(p, want.Commit, version) }).(Producer)
-				retryUntilDone(func() any { return h.add(p) })
-				got := h.markersAfter(0)
-				for i := range got {
-					got[i].CoordinatorEpoch = 0
-				}
-				h.want(slices.Compact(got), []coordinator.Marker{want})
-			}
-		})
-	}
 }
 
 func FuzzRecord(f *testing.F) {
