@@ -110,15 +110,41 @@ func (q *Quorum) AddVoter(ctx context.Context, s VoterInfo) error {
 			return fmt.Errorf("%w: %v is not a running controller that has caught up with the metadata log",
 				ErrVotersNotReady, s.Identity)
 		}
-		if address := q.addressOf(s); address != q.addressOf(reported) { // this address has not been tested yet
-			nc, err := q.handshake(ctx, address, s.Identity)
-			if err != nil {
-				return fmt.Errorf("%w: %v at %s: %w", ErrVotersNotReady, s.Identity, address, err)
-			}
-			nc.Close()
+		if err := q.checkNewAddress(ctx, s, reported); err != nil {
+			return err
 		}
 		return q.commitVoters(s)
 	})
+}
+
+// checkNewAddress returns ErrVotersNotReady if s has another address than known, and does not respond there. Voters that
+// had only wrong addresses of each other could not elect a leader to correct them (KAFKA-20661).
+func (q *Quorum) checkNewAddress(ctx context.Context, s, known VoterInfo) error {
+	address := q.addressOf(s)
+	if address == q.addressOf(known) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, q.opts.peers.RequestTimeout)
+	defer cancel()
+	nc, err := q.handshake(ctx, address, s.Identity)
+	if err != nil {
+		return fmt.Errorf("%w: %v at %s: %w", ErrVotersNotReady, s.Identity, address, err)
+	}
+	nc.Close()
+	return nil
+}
+
+// updateVoter stores what a voter has reported about itself.
+func (q *Quorum) updateVoter(ctx context.Context, s, logged VoterInfo) error {
+	p := q.opts.peers
+	isLeader := s.NodeID == q.opts.NodeID // its own connection would show nothing about those of the others
+	hasConfiguredAddress := !p.Discovered && slices.ContainsFunc(p.Voters, func(v Voter) bool { return v.ID == s.NodeID })
+	if !isLeader && !hasConfiguredAddress { // a configured address overrides the log; see locate
+		if err := q.checkNewAddress(ctx, s, logged); err != nil {
+			return err
+		}
+	}
+	return q.commitVoters(s)
 }
 
 // RemoveVoter removes a voter and returns when the change is committed. It fails unless a majority of the remaining
@@ -193,7 +219,7 @@ func (q *Quorum) UpdateVoter(ctx context.Context, s VoterInfo) error {
 		case ok && voter.HasDirectory(s.DirectoryID):
 			// The voter has new endpoints, or reports its directory ID for the first time. With another directory ID it
 			// would have lost its disk and its votes, and must catch up as a learner.
-			return q.commitVoters(s)
+			return q.updateVoter(ctx, s, voter)
 		case s.Identity == q.identity(): // the leader cannot be its own learner
 			return q.commitVoters(s)
 		}
