@@ -105,6 +105,8 @@ func TestPartitionChange(t *testing.T) {
 	}
 	f("enough are left", with(2, p(1, 1, 2, 3), all, isr(1, 2)), "leader 1/0 isr [1 2] elr [] last [] replicas [1 2 3]+[]-[]")
 	f("too few are left", with(2, p(1, 1, 2), all, isr(1)), "leader 1/0 isr [1] elr [2] last [] replicas [1 2 3]+[]-[]")
+	two := metadata.Partition{Leader: 1, Replicas: []int32{1, 2}, ISR: []int32{1}, ELR: []int32{2}}
+	f("all of its own few replicas are enough (KAFKA-21266)", with(3, two, all, isr(1, 2)), "leader 1/0 isr [1 2] elr [] last [] replicas [1 2]+[]-[]")
 	f("the ISR becomes empty", with(2, elr(1, []int32{1}, []int32{2}, nil), nil, isr()), "leader -1/1 isr [] elr [1 2] last [1] replicas [1 2 3]+[]-[]")
 	f("all leave at once", with(3, p(2, 1, 2, 3), nil, isr()), "leader -1/1 isr [] elr [1 2 3] last [2] replicas [1 2 3]+[]-[]")
 	f("with one that must be in sync", with(1, p(1, 1), nil, isr()), "leader -1/1 isr [] elr [1] last [1] replicas [1 2 3]+[]-[]")

@@ -6,6 +6,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
@@ -198,6 +199,7 @@ func addPartitions(img *metadata.Image, increase PartitionsIncrease, place *plac
 	have, want := len(t.Partitions), int(increase.Count)
 	added := want - have
 	assignments := increase.Assignments
+	last := topic.Partition{Topic: t.Name, Partition: increase.Count - 1}
 	switch {
 	case added < 0:
 		return nil, reject(InvalidPartitions,
@@ -206,6 +208,10 @@ func addPartitions(img *metadata.Image, increase PartitionsIncrease, place *plac
 		return nil, reject(InvalidPartitions, "Topic already has %d partition(s).", have)
 	case added > recordsMax:
 		return nil, tooMany()
+	case len(last.String()) > topic.DirNameLengthMax: // a new topic has too few partitions for that
+		return nil, reject(InvalidPartitions,
+			"Partition %d would need a directory name of more than %d characters; use a topic with a shorter name.",
+			last.Partition, topic.DirNameLengthMax)
 	case assignments != nil && len(assignments) != added:
 		return nil, reject(InvalidReplicaAssignment,
 			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.",

@@ -18,7 +18,7 @@ const (
 	metadataLogName = topic.ClusterMetadata + "-0" // owned by package quorum
 	remoteIndexName = checkpoint.RemoteIndexCache  // Kafka's cache for tiered storage
 
-	nameLengthMax = 255
+	nameLengthMax = topic.DirNameLengthMax
 	idLength      = 32 // of the random ID before a suffix
 )
 

@@ -13,6 +13,9 @@ import (
 // 255 bytes.
 const NameLengthMax = 249
 
+// DirNameLengthMax is the maximum length of a partition's directory name, which is the limit of most file systems.
+const DirNameLengthMax = 255
+
 // A Partition names one partition of a topic.
 type Partition struct {
 	Topic     string
