@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/hold"
+	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -119,6 +120,47 @@ func TestKAFKA16304(t *testing.T) {
 			}
 			r.Slice.Release()
 			mem.SetHook(nil)
+		}
+	}
+}
+
+// A recovery that cannot write a file must not take that for corruption. The next one still finds all records.
+func TestKAFKA21629(t *testing.T) {
+	for _, suffix := range []string{".snapshot", "index"} {
+		mem := vfs.NewMem()
+		o := testOptions(mem)
+		l := openLog(t, o)
+		for sequence := range int32(3) {
+			mustAppend(t, l, spec{producer: &record.Producer{ID: 7, BaseSequence: sequence}}.build(t))
+			must(t, l.Roll())
+		}
+		must(t, l.Close())
+		for offset := range int64(3) {
+			must(t, mem.Remove(dir+producer.SnapshotName(offset+1)))
+		}
+		failed := 0
+		mem.SetHook(func(op vfs.Op) error {
+			if (op.Kind == vfs.OpCreate || op.Kind == vfs.OpWrite) && strings.Contains(op.Name, suffix) {
+				failed++
+				return syscall.EIO
+			}
+			return nil
+		})
+		if l, err := Open(o); err == nil {
+			_ = l.Close() // it may report the failed write
+		}
+		mem.SetHook(nil)
+		if failed == 0 {
+			t.Fatalf("the recovery writes no %s file", suffix)
+		}
+		l = openLog(t, o)
+		for offset := range int64(3) {
+			r, err := l.Read(offset, 1<<20, ReadLogEnd, segment.WholeFirst)
+			must(t, err)
+			if r.Slice.Size() == 0 {
+				t.Errorf("offset %d is lost after errors on %s", offset, suffix)
+			}
+			r.Slice.Release()
 		}
 	}
 }

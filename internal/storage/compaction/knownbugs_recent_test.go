@@ -34,3 +34,23 @@ func TestKAFKA20036OutputOverflows(t *testing.T) {
 		t.Errorf("base offset, batches and aborted transactions of each segment: got %v, want %v", got, want)
 	}
 }
+
+// A round that starts after an ABORT marker must not take the producer's later transactions for aborted. It would miss
+// their tombstones, and the deleted keys would return. The sizes of the map let a round start at each record.
+func TestKAFKA21410(t *testing.T) {
+	for slots := range int64(6) {
+		g := newTestLog(t)
+		g.options.MapBytes = (2 + slots) * slotSize
+		g.put(kind{}, "k=1")
+		g.put(kind{producer: 1, txn: true}, "x=1")
+		g.end(1, 0, record.ControlAbort)
+		g.put(kind{}, "a=1", "b=1", "c=1", "d=1")
+		g.put(kind{producer: 1, txn: true}, "k=2")
+		g.end(1, 0, record.ControlCommit)
+		g.roll()
+		for g.plan().FirstDirty < g.plan().FirstUncleanable {
+			g.clean()
+		}
+		g.wantRecords("3:a=1 4:b=1 5:c=1 6:d=1 7:k=2")
+	}
+}

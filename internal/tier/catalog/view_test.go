@@ -47,7 +47,9 @@ func TestTransitions(t *testing.T) {
 func TestAddRejectsWhatStopsKafka(t *testing.T) {
 	large, noEpoch := segmentOf(1, 0, 9), segmentOf(1, 0, 9)
 	large.Size, noEpoch.Epochs = 1<<31, nil
-	for _, s := range []remote.Segment{large, noEpoch, segmentOf(1, -1, 9), segmentOf(1, 5, 4), segmentOf(1, 0, 9, 2, 0, 1, 5)} {
+	negative := segmentOf(1, 0, 9)
+	negative.Size = -1
+	for _, s := range []remote.Segment{large, negative, noEpoch, segmentOf(1, -1, 9), segmentOf(1, 5, 4), segmentOf(1, 0, 9, 2, 0, 1, 5)} {
 		if NewMemory().Add(t.Context(), s) == nil {
 			t.Errorf("accepted %#v", s)
 		}
