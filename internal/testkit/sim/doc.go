@@ -59,6 +59,8 @@
 // (checker.go). A broker may forward a client's change again only after NOT_CONTROLLER, which is checked at each
 // Envelope request. The profile `races` also interrupts changes whose second execution would return an error (once.go).
 //
+// A transaction may fail only by its timeout, and its producer must then be able to abort or to bump its epoch.
+//
 // # Time without service
 //
 // The limit applies in virtual time, and excludes a real client's timeouts and backoff:

@@ -155,8 +155,8 @@ func (c *powerCut) startClients(ctx context.Context) {
 	for _, name := range cutTopics {
 		c.startClient(0, func(cl *client) { c.ledger.consume(ctx, cl, name) })
 		if name == cutTxns {
-			version := pick(c.rng, []int{1, 2})
-			c.startClient(0, func(cl *client) { c.ledger.transact(ctx, cl, version) })
+			versions := pick(c.rng, []requestVersions{version1, version2})
+			c.startClient(0, func(cl *client) { c.ledger.transact(ctx, cl, versions) })
 		} else {
 			c.startClient(0, func(cl *client) { c.ledger.produce(ctx, cl, name) })
 		}
@@ -183,48 +183,37 @@ func (l *cutLedger) produce(ctx context.Context, c *client, name string) {
 }
 
 // transact commits and aborts transactions in a version of the transaction protocol, and starts over after any error.
-func (l *cutLedger) transact(ctx context.Context, c *client, version int) {
-	x := &transactor{client: c, id: cutTxns}
+func (l *cutLedger) transact(ctx context.Context, c *client, versions requestVersions) {
+	x := &transactor{client: c, id: cutTxns, versions: versions}
 	for n := 0; x.init(ctx); {
 		for ok := true; ok && ctx.Err() == nil; n++ {
-			ok = !l.begin(cutTxns) || l.transactOnce(ctx, x, version, fmt.Sprint(n, " is the value"))
+			ok = !l.begin(cutTxns) || l.transactOnce(ctx, x, fmt.Sprint(n, " is the value"))
 			time.Sleep(upTo(c.rng, produceInterval/2))
 		}
 	}
 }
 
-func (l *cutLedger) transactOnce(ctx context.Context, x *transactor, version int, value string) bool {
-	sent, produceVersion, endVersion := time.Now(), int16(12), int16(5)
-	if version == 1 {
-		produceVersion, endVersion = 9, 3
-		_, ok := retry(ctx, x.client, &kmsg.AddPartitionsToTxnRequest{
-			TransactionalID: x.id, ProducerID: x.producer.ID, ProducerEpoch: x.producer.Epoch,
-			Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: cutTxns, Partitions: []int32{0}}},
-		}, 3, func(r *kmsg.AddPartitionsToTxnResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
-		if !ok {
-			return false
-		}
+func (l *cutLedger) transactOnce(ctx context.Context, x *transactor, value string) bool {
+	sent := time.Now()
+	if x.add(ctx, cutTxns, 0) != nil {
+		return false
 	}
 	req := produceRequest(cutTxns, 0, record.BuilderOptions{Producer: &x.producer, Transactional: true}, nil, []byte(value))
 	req.TransactionID = &x.id
-	written, ok := retry(ctx, x.client, req, produceVersion, produceCode)
+	written, ok := retry(ctx, x.client, req, x.versions.produce, produceCode)
 	if !ok {
 		return false
 	}
 	acked := time.Now()
 	time.Sleep(upTo(x.rng, produceInterval))
-	end := &kmsg.EndTxnRequest{TransactionalID: x.id, ProducerID: x.producer.ID, ProducerEpoch: x.producer.Epoch, Commit: x.rng.IntN(3) > 0}
-	l.locked(cutTxns, func(h *cutHistory) { h.commits[value] = end.Commit })
-	resp, ok := retry(ctx, x.client, end, endVersion, func(r *kmsg.EndTxnResponse) int16 { return r.ErrorCode })
-	if !ok {
+	commit := x.rng.IntN(3) > 0
+	l.locked(cutTxns, func(h *cutHistory) { h.commits[value] = commit })
+	x.producer.BaseSequence++ // unless the end begins a new epoch
+	if x.end(ctx, commit) != nil {
 		return false
 	}
-	if end.Commit {
+	if commit {
 		l.acknowledge(cutTxns, cutAck{value, written.Topics[0].Partitions[0].BaseOffset, sent, acked})
-	}
-	x.producer.BaseSequence++
-	if version == 2 {
-		x.producer = record.Producer{ID: resp.ProducerID, Epoch: resp.ProducerEpoch}
 	}
 	return true
 }
