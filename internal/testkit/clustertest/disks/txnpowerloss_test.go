@@ -230,12 +230,16 @@ func (s *txnScript) powerOff() {
 	if s.checkpointed {
 		time.Sleep(6 * time.Second)
 	}
+	// Kill ends one node after another, and a node that meanwhile becomes the coordinator syncs its log.
+	synced := map[int]*vfs.Mem{}
+	for id := range s.writtenOut {
+		synced[id] = s.Node(id).Disk.CrashClone(nil)
+	}
 	s.Kill(s.IDs()...)
 	for id, files := range s.writtenOut {
 		disk := s.Node(id).Disk
-		synced := disk.CrashClone(nil)
 		for path, kept := range files {
-			if more, _ := vfs.ReadFile(synced, path, 1<<20); strings.HasSuffix(path, ".log") && len(more) > len(kept) {
+			if more, _ := vfs.ReadFile(synced[id], path, 1<<20); strings.HasSuffix(path, ".log") && len(more) > len(kept) {
 				kept = more
 			}
 			s.Must(vfs.WriteFileAtomic(disk, path, kept))
