@@ -22,6 +22,7 @@ type transactor struct {
 	sequences map[[2]int32]int32 // by partition and epoch
 	rejected  [2]bool            // a batch for the partition has been rejected
 	written   [2]bool            // a batch for the partition has been accepted
+	reused    bool               // a transaction of version 1 has ended in the current epoch
 }
 
 // An identity is the producer ID, epoch and transaction version that a request uses.
@@ -78,6 +79,10 @@ func (x *transactor) init(c identity) (string, int16) {
 	req := &kmsg.InitProducerIDRequest{TransactionalID: &x.name, TransactionTimeoutMillis: mostly[int32](x.target, 600_000, 0, 1<<30), ProducerID: -1, ProducerEpoch: -1}
 	if x.IntN(2) == 0 && (c.epoch == x.epoch || x.transaction().State != "Ongoing") { // Kafka lets a zombie abort an ongoing transaction
 		req.ProducerID, req.ProducerEpoch = c.id, c.epoch
+		if x.id > strangerID {
+			req.ProducerID = x.id // the stranger would become the previous producer of the new transactional ID
+		}
+		x.intentional = x.isLateRetry(c)
 	}
 	v := x.version(c, 5, 3, 4)
 	var resp *kmsg.InitProducerIDResponse
@@ -87,8 +92,14 @@ func (x *transactor) init(c identity) (string, int16) {
 	})
 	if resp.ErrorCode == 0 {
 		x.id, x.epoch = resp.ProducerID, resp.ProducerEpoch
+		x.reused = false
 	}
 	return fmt.Sprintf("init v%d new=%t timeout=%d got=%d", v, req.ProducerID < 0, req.TransactionTimeoutMillis, resp.ProducerEpoch), resp.ErrorCode
+}
+
+// isLateRetry reports whether Kafka takes a request for a retry although a transaction has ended since. gregor fences it.
+func (x *transactor) isLateRetry(c identity) bool {
+	return x.reused && c.id == x.id && c.epoch == x.epoch-1
 }
 
 func (x *transactor) add(c identity) (string, int16) {
@@ -145,6 +156,10 @@ func (x *transactor) end(c identity) (string, int16) {
 	aborted := before.State == "CompleteAbort" && c.id == before.ProducerID && c.epoch == before.ProducerEpoch-1
 	if v >= 5 && commit && aborted && resp.ErrorCode == kerr.InvalidTxnState.Code {
 		resp.ErrorCode = kerr.ProducerFenced.Code // Kafka 4.4 lacks the fix of KAFKA-20785
+	}
+	x.intentional = v >= 5 && x.isLateRetry(c)
+	if resp.ErrorCode == 0 && c.epoch == x.epoch && (v >= 5 || before.State == "Ongoing") {
+		x.reused = v < 5
 	}
 	x.epoch = max(x.epoch, resp.ProducerEpoch)
 	return fmt.Sprintf("end v%d commit=%t got=%d", v, commit, resp.ProducerEpoch), resp.ErrorCode
