@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"strconv"
 
@@ -53,6 +54,9 @@ func (m *MetadataSource) UpdateVoter(ctx context.Context, to quorum.LeaderAndEpo
 		return leader, false, quorum.ErrOtherCluster
 	case errcode.Of(quorum.ErrVoterNotFound):
 		return leader, false, nil
+	case errcode.Of(quorum.ErrVotersNotReady): // the response has no message
+		return leader, false, fmt.Errorf("%w; check that the active controller can reach the advertised address %s",
+			kerr.RequestTimedOut, s.Address())
 	}
 	return leader, resp.ErrorCode == 0, kerr.ErrorForCode(resp.ErrorCode)
 }

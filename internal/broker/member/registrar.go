@@ -8,8 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -160,9 +158,6 @@ func (k *controllerRegistrar) announce(ctx context.Context, leader quorum.Leader
 			k.fail(fmt.Errorf("%s: %w: this node's log directories belong to cluster %s", leader.Address, err, k.source.ClusterID))
 		}
 		k.hint = quorum.LeaderAndEpoch{}
-	}
-	if errors.Is(err, kerr.RequestTimedOut) { // the response has no message
-		return fmt.Errorf("%w; check that the active controller can reach the advertised address %s", err, own.Address())
 	}
 	if err != nil {
 		return err
