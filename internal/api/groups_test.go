@@ -319,7 +319,7 @@ func TestGroupAppendErrors(t *testing.T) {
 	f(replica.ErrUnknownTopicOrPartition, kerr.CoordinatorNotAvailable)
 	f(fmt.Errorf("partition: %w", replica.ErrNotLeaderOrFollower), kerr.NotCoordinator)
 	f(replica.ErrOffline, kerr.NotCoordinator)
-	f(record.ErrTooLarge, kerr.UnknownServerError)
+	f(record.ErrTooLarge, kerr.InvalidCommitOffsetSize)
 	f(&fs.PathError{Op: "write", Path: "x", Err: syscall.EIO}, kerr.NotCoordinator)
 	f(errors.New("unheard of"), kerr.UnknownServerError)
 }

@@ -55,7 +55,7 @@ func TestConsumerModel(t *testing.T) {
 			"rounds": rounds, "rounds 2": rounds,
 			"restart": restart, "restart 2": restart,
 			"resubscribe": func(t *rapid.T) { anyInstance(t).subscribe(t) },
-			"disconnect":  func(t *rapid.T) { anyInstance(t).disconnect() },
+			"disconnect":  func(t *rapid.T) { anyInstance(t).disconnect(); c.reconnect() },
 			"topic":       c.changeTopic,
 			"advance":     func(t *rapid.T) { c.pass(time.Duration(rapid.IntRange(1, 50).Draw(t, "seconds")) * time.Second) },
 			"hold":        func(*rapid.T) { c.hold = !c.hold; c.commit() },
@@ -128,7 +128,7 @@ func (c *consumerModel) restartProcess(t *rapid.T, r *modelInstance) {
 		c.leave(r)
 		c.countConversion()
 	}
-	c.now = c.now.Add(time.Millisecond)
+	c.reconnect()
 	c.startProcess(t, r, rapid.Bool().Draw(t, "classic"))
 }
 
@@ -156,8 +156,12 @@ func (c *consumerModel) failover(t *rapid.T) {
 			r.disconnect()
 		}
 	}
+	c.reconnect()
 	c.restart()
 }
+
+// reconnect lets the least time pass in which a client can connect again.
+func (c *consumerModel) reconnect() { c.now = c.now.Add(time.Millisecond) }
 
 // rounds lets each client act once per interval.
 func (c *consumerModel) rounds(t *rapid.T, count int, interval time.Duration) {

@@ -217,10 +217,12 @@ func (s *Shard) joinAgain(step *coordinator.Step, g *group, r *JoinRequest, repl
 		reply(joinFailure(r.MemberID, err))
 		return
 	}
-	// A member that retries a join after a lost response gets the same response again. A join from the leader of a
-	// stable group, however, requests a rebalance.
-	hasGeneration := g.state == CompletingRebalance || g.state == Stable && g.leader != m.id
-	if hasGeneration && equalProtocols(m.protocols, r.Protocols) {
+	// A member that retries a join after a lost response gets the same response again. A leader that has sent its
+	// assignment requests a rebalance instead, because it would compute a second one for the generation.
+	_, owesSync := g.pendingSyncMembers[m.id]
+	hasAssigned := g.leader == m.id && (g.state == Stable || !owesSync)
+	hasGeneration := g.state == CompletingRebalance || g.state == Stable
+	if hasGeneration && !hasAssigned && equalProtocols(m.protocols, r.Protocols) {
 		s.refreshSession(step, g, m)
 		reply(g.joinResponse(m))
 		return
