@@ -8,10 +8,11 @@
 //
 // # Publish a release
 //
-//  1. Complete CHANGELOG.md and Upgrading (docs/upgrading.md), and commit.
-//  2. Run `LONG=1 conformance/run packages publishing` as root. It installs the artifacts, also from local registries,
+//  1. Read Kafka's latest fixes, as internal/testkit/archtest/kafka-fixes.md describes.
+//  2. Complete CHANGELOG.md and Upgrading (docs/upgrading.md), and commit.
+//  3. Run `LONG=1 conformance/run packages publishing` as root. It installs the artifacts, also from local registries,
 //     and compares two builds.
-//  3. Push a tag such as v1.2.3, or v1.3.0-rc.1 for a prerelease.
+//  4. Push a tag such as v1.2.3, or v1.3.0-rc.1 for a prerelease.
 //
 // .github/workflows/release.yml then runs CI, pushes the image to ghcr.io/OWNER/REPOSITORY:VERSION, and attaches the
 // artifacts to a GitHub release. It then uploads the packages for tests. The workflows pass actionlint, but have not
