@@ -198,10 +198,11 @@ func startOnce(ctx context.Context, o Options) (*Broker, error) {
 	if o.Config.IsBroker() {
 		steps = append(steps,
 			b.makeLinks, b.makeTier, b.makeKeeper, b.makeReplicas, b.makeRegistry, b.makeMirrors, b.register, b.endEarlyAccess, b.loadLogs, b.checkRollback, b.watchHost, b.followMetadata,
-			b.tier.RunCatalog, b.awaitUnfenced, b.tier.RunGate, b.tier.StartManager, b.watchThrottles, b.serve, b.serveRegistry, b.tier.StartBackup,
+			b.tier.RunCatalog, b.awaitUnfenced, b.tier.RunGate, b.tier.StartManager, b.watchThrottles,
+			b.checkFirstUsers, b.serve, b.serveRegistry, b.tier.StartBackup,
 		)
 	} else {
-		steps = append(steps, b.watchHost, b.watchThrottles, b.runAsController)
+		steps = append(steps, b.watchHost, b.watchThrottles, b.runAsController, b.checkFirstUsers)
 	}
 	for _, step := range steps {
 		if err := step(ctx, o.Config); err != nil {
@@ -215,9 +216,14 @@ func startOnce(ctx context.Context, o Options) (*Broker, error) {
 		}
 	}
 	b.logStartup(o.Config, time.Since(began))
-	b.firstUsers.Check(ctx)
 	b.channels.WatchUsers(b.quorum)
 	return b, nil
+}
+
+// checkFirstUsers comes before a broker serves its clients, because a client gives up if its user does not exist yet.
+func (b *Broker) checkFirstUsers(ctx context.Context, _ *config.Broker) error {
+	b.firstUsers.Check(ctx)
+	return nil
 }
 
 // Close stops all components in reverse startup order.

@@ -118,7 +118,7 @@ func (f *Users) add(ctx context.Context) {
 	}
 }
 
-// Check is the last step of startup. It adds the first users if it can, and logs those that are missing. Users
+// Check runs once the node has joined its cluster. It adds the first users if it can, and logs those that are missing. Users
 // that exist are not logged, so the same command line can be used for every startup.
 func (f *Users) Check(ctx context.Context) {
 	f.add(ctx)
