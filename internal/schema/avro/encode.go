@@ -126,6 +126,8 @@ func (e *encoder) bytes(n *node, v *jsontree.Value) (err error) {
 		for _, r := range v.Str() {
 			data = append(data, byte(r))
 		}
+	case n.isDecimal():
+		data, err = n.quotedDecimal(v.Str())
 	default:
 		data, err = n.binary(v.Str())
 	}
@@ -220,15 +222,39 @@ func (e *encoder) union(n *node, v *jsontree.Value) error {
 		if t.kind == float && !fitsFloat(v) && slices.ContainsFunc(n.types, func(other *node) bool { return other.kind == double }) {
 			continue
 		}
+		if t.isDecimal() && v.Kind() == jsontree.String && n.hasText(v.Str()) && !e.inDefault && isNumeral(v.Str()) {
+			continue // the decimal would be a number
+		}
 		err := branch(i, v)
 		if err == nil {
-			return nil
+			return e.checkUnambiguous(n, v)
 		}
 		if t.kind != null && len(n.types) <= 2 { // an optional value, whose own error says more
 			failure = cmp.Or(failure, err)
 		}
 	}
 	return cmp.Or(failure, mismatch(n, v))
+}
+
+// hasText reports whether a branch of a union takes a string as it is.
+func (n *node) hasText(s string) bool {
+	return slices.ContainsFunc(n.types, func(t *node) bool { return t.kind == text || t.kind == enum && slices.Contains(t.symbols, s) })
+}
+
+// checkUnambiguous rejects a string that one branch of a union takes as text, and another as base64.
+func (e *encoder) checkUnambiguous(n *node, v *jsontree.Value) error {
+	if v.Str() == "" || e.inDefault || !n.hasText(v.Str()) {
+		return nil
+	}
+	for _, t := range n.types {
+		if t.kind != bytes && t.kind != fixed || t.logicalType() != "" || t.isDecimal() {
+			continue
+		}
+		if data, err := t.binary(v.Str()); err == nil && (t.kind == bytes || len(data) == t.size) {
+			return fmt.Errorf(`%.60s may be text or base64: name the branch of the union, as in {"string":%.60[1]s} or {%[2]q:%.60[1]s}`, v, t.label())
+		}
+	}
+	return nil
 }
 
 func fitsFloat(v *jsontree.Value) bool {

@@ -1,9 +1,13 @@
 package avro
 
 import (
+	"encoding/base64"
 	"encoding/binary"
 	"fmt"
+	"math"
 	"math/big"
+	"regexp"
+	"strings"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/schema/jsontree"
@@ -120,6 +124,47 @@ func (n *node) decimal(v *jsontree.Value) ([]byte, error) {
 		return binary.AppendVarint(append(binary.AppendVarint(nil, int64(len(data))), data...), scale), nil
 	}
 	return data, nil
+}
+
+func (n *node) isDecimal() bool {
+	return n.logicalType() == "decimal" || n.logicalType() == "big-decimal" || n.connectName() == ConnectDecimal
+}
+
+// numeral matches a number as exports quote it in order to keep its digits.
+var numeral = regexp.MustCompile(`^[-+]?([0-9]+\.?[0-9]*|\.[0-9]+)([eE][-+]?[0-9]+)?$`)
+
+func isNumeral(text string) bool { return numeral.MatchString(text) }
+
+// quotedDecimal returns the bytes of a decimal that is given as a string, which has a number or the bytes in base64. Many
+// numbers and words are valid base64 too, such as "1200" and "null".
+func (n *node) quotedDecimal(text string) ([]byte, error) {
+	precision, scale := integerOf(n.props.Get("precision")), integerOf(n.props.Get("scale"))
+	printedAsNumber := n.logicalType() == "decimal" && precision > 0 && 0 <= scale && scale <= precision // also in the plain form
+	data, notBase64 := base64.StdEncoding.DecodeString(text)
+	padded := strings.HasSuffix(text, "=")
+	switch {
+	case isNumeral(text) && (printedAsNumber || notBase64 != nil):
+		return n.decimal(jsontree.NewNumber(text))
+	case isNumeral(text):
+		return nil, fmt.Errorf("%.60q may be a number or base64: write the number without quotes", text)
+	case notBase64 != nil || printedAsNumber && !padded:
+		return nil, fmt.Errorf("%.60q is not a number such as 1200.50", text)
+	case printedAsNumber && int64(digitsOf(data)) > precision:
+		return nil, fmt.Errorf("%.60q, read as base64, does not fit into a decimal with precision %d", text, precision)
+	}
+	return data, nil
+}
+
+// digitsOf counts the decimal digits of a number in two's complement. It returns math.MaxInt if data exceeds decimalBytesMax.
+func digitsOf(data []byte) int {
+	if len(data) > decimalBytesMax {
+		return math.MaxInt
+	}
+	x := new(big.Int).SetBytes(data)
+	if negative := len(data) > 0 && data[0] >= 0x80; negative {
+		x.Sub(new(big.Int).Lsh(big.NewInt(1), uint(8*len(data))), x)
+	}
+	return len(x.String())
 }
 
 // integerOf returns an attribute that is an integer, with or without quotes, or 0.

@@ -155,6 +155,23 @@ func TestEncode(t *testing.T) {
 	f(decimal, "", `-1.28`, "80")
 	f(decimal, "", `1.28`, "0080")
 	f(decimal, "", `1.281`, "does not fit")
+	f(decimal, "", `"1.28"`, "0080")
+	f(decimal, "", `"0012"`, "04b0")
+	f(decimal, "", `"1200"`, "does not fit")
+	f(decimal, "", `"AIA="`, "0080")
+	f(decimal, "", `"fwA="`, "does not fit")
+	for _, word := range []string{`""`, `"null"`, `"1,20"`} {
+		f(decimal, "", word, "is not a number")
+	}
+	f(avro(`["null",{"type":"fixed","name":"F","size":3,"logicalType":"decimal","precision":6,"scale":2}]`), "", `"1200"`, "0201d4c0")
+	f(avro(`[{"type":"bytes","logicalType":"decimal","precision":4},"string"]`), "", `"1"`, "020231")
+	big := avro(`{"type":"bytes","logicalType":"big-decimal"}`)
+	f(big, "", `"20.00"`, "0407d004")
+	f(big, "", `"BAfQBA=="`, "0407d004")
+	f(big, "", `"1200"`, "may be a number or base64")
+	f(avro(`["bytes","string"]`), "", `"test"`, `may be text or base64: name the branch of the union, as in {"string":"test"} or {"bytes":"test"}`)
+	f(avro(`["bytes","string"]`), "", `{"string":"test"}`, "020874657374")
+	f(avro(`["bytes","string"]`), "", `"a"`, "020261")
 	f(avro(`{"type":"map","values":{"type":"array","items":"boolean"}}`), "", `{"a":[true]}`, "02026102010000")
 
 	proto := mustCompile(t, schema.Protobuf, `syntax="proto3"; package p; message A { map<string,int32> m = 1; message N { int32 n = 1; } } message B { string s = 1; }`)
