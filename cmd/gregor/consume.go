@@ -54,12 +54,16 @@ object or array on one line, as a string if it is text, and otherwise as base64.
 and valueEncoding say which. "gregor produce --json" restores every byte from this form. --json prints an
 older form, in which everything is base64.
 
+The command prints only committed records, and says if an open transaction hides later ones. With
+--read-committed=false it also prints the others, marked as aborted or unresolved: in brackets before the
+text, or in the field "transaction" of JSON. "gregor produce --json" rejects such a record.
+
 --timeout limits the wait for a broker and for records that exist. While the command waits for new
 records, it retries without limit; an explicit --timeout ends it once no record has arrived for that long.
 
 If the broker reports corrupt records, the command skips them and prints their offsets to standard
 error. It probes each offset of a corrupt range. If the range is too long for that, it samples the rest and
-says so. With --read-committed it also skips transactions whose marker is lost; see "gregor topics decide".
+says so. It also skips transactions whose marker is lost; see "gregor topics decide".
 
 With --group, the command commits a record only once it is delivered: a file has it on disk, or the reader of a
 pipe has taken it. A group stops before a corrupt record, and before one for which --filter or --grep fails.
@@ -112,7 +116,7 @@ It does move past the records that do not match.
 	f.BoolVar(&o.AssumeOrdered, "assume-ordered", false, "with a time in --to, stop at the first record that is not before it in each partition")
 	f.VarP((*partitionList)(&o.Partitions), "partition", "p", "read only these `partitions`, as in 0 or 0,1; -1 reads all")
 	f.StringVarP(&o.Group, "group", "g", "", "join this consumer group, resume at its committed offsets, and commit")
-	f.BoolVar(&o.ReadCommitted, "read-committed", false, "leave out aborted and open transactions (isolation.level=read_committed)")
+	f.BoolVar(&o.ReadCommitted, "read-committed", true, "leave out aborted and open transactions; with =false, print their records with a mark")
 	f.StringVarP(&flags.format, "format", "f", `%v\n`, "output `pattern`: "+records.FormatHelp)
 	flags.decoding.add(cmd)
 	flags.share.add(cmd)

@@ -19,7 +19,8 @@ import (
 const shareHelp = `With --share the command is a queue worker: the members of a share group divide the records among them. It
 accepts a record once it is written, and in a pipe also read, and releases the others. With --count it
 acquires no more than it prints. A new share group starts at the end, unless --from or --from-beginning is
-given. The delivery count is %D in --format, and deliveryCount in JSON.`
+given. The delivery count is %D in --format, and deliveryCount in JSON. Unless the group has
+share.isolation.level=read_committed, it also delivers records that are not committed, which are marked.`
 
 // shareFlags are the flags of gregor consume for share groups.
 type shareFlags struct {

@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/admin/records"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
 	"github.com/gregor-kafka/gregor/internal/client/decode"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -35,16 +36,19 @@ func produceCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "produce TOPIC [FILE...]",
 		Short: "Send each line of files or of standard input as a record",
-		Long: `Send each line of files or of standard input as a record. A file may be in UTF-8, UTF-16 or Latin-1, with
-any line ends, and is sent as UTF-8. On standard input a line ends with LF or CRLF, and its bytes are sent
-unchanged, except that a leading byte order mark is removed and UTF-16 with one is converted. With
+		Long: `Send each line of files or of standard input as a record. A line ends with LF or CRLF, and its bytes
+are sent unchanged, except that a leading byte order mark is removed and UTF-16 with one is converted. With
 --delimiter or --whole, nothing is converted.
 
-With --json or --input-format json, each line describes a record, as "gregor consume" prints it with
--o json or --json, or as the console downloads it in JSON lines. The field "value" is required, and "key",
-"headers" and "timestamp" are optional.
+Files are checked before the first record is sent. Of a pipe, which may never end, the command checks what
+arrives within a second, up to 16 MiB. After a later mistake it says how many records were sent.
+
+With --json or --input-format json, each object describes a record, as "gregor consume" prints it with
+-o json or --json, or as the console downloads it in JSON lines. An array is a list of records. The field
+"value" is required, and "key", "headers" and "timestamp", in milliseconds, are optional. A record of an
+aborted or unresolved transaction is rejected.
 The two flags differ only for data without "keyEncoding" or "valueEncoding": it is base64 with --json,
-and text or JSON with --input-format json. --json warns about such data unless gregor printed the record.
+and text or JSON with --input-format json. --json rejects a string that may be either, such as "user".
 
 With --value-schema or --key-schema, each value or key is JSON and is sent as Avro, Protobuf or checked JSON,
 with its schema ID, as Confluent's serializers write it. The schema comes from the cluster's built-in registry
@@ -175,6 +179,11 @@ func (f *produceFlags) typesPlainValues() bool {
 	return f.parser.Input == records.Lines && !f.parser.Tombstones && f.encoding.value.schema == ""
 }
 
+// A malformedInput is an error in reading or encoding the input.
+type malformedInput struct{ error }
+
+func (e malformedInput) Unwrap() error { return e.error }
+
 func produce(cmd *cobra.Command, o records.ProduceOptions, f *produceFlags) (*records.Produced, error) {
 	if len(f.files) == 0 && !f.readsNothing() {
 		f.files = []string{"-"}
@@ -191,10 +200,11 @@ func produce(cmd *cobra.Command, o records.ProduceOptions, f *produceFlags) (*re
 	o.OnConnect = func(opts []kgo.Opt) { subjects.useRegistry(f.encoding.remote, opts) }
 	input := func(send func(*kgo.Record, error) bool) {
 		yield := func(r *kgo.Record, err error) bool {
-			if err == nil {
-				subjects.observe(r)
+			if err != nil {
+				return send(nil, malformedInput{err})
 			}
-			return send(r, err)
+			subjects.observe(r)
+			return send(r, nil)
 		}
 		if f.readsNothing() {
 			r := &kgo.Record{Key: f.parser.Key, Headers: f.parser.Headers}
@@ -209,5 +219,9 @@ func produce(cmd *cobra.Command, o records.ProduceOptions, f *produceFlags) (*re
 		}
 		f.parser.Files(f.files, cmd.InOrStdin())(yield)
 	}
-	return records.Produce(cmd.Context(), o, input)
+	result, err := records.Produce(cmd.Context(), o, input)
+	if errors.As(err, new(malformedInput)) && result.Records > 0 {
+		err = fmt.Errorf("%w\nthe topic has received the %s before it; to avoid duplicates, send only the rest", err, human.Count(result.Records, "record"))
+	}
+	return result, err
 }

@@ -248,10 +248,11 @@ func (r *run) acceptCorruption() (err error) {
 		return err
 	}
 	// A broker finds corruption when it is read, so each attempt to read the logs may bring new holds.
+	// The killed programs may have left transactions open, at which a read of committed records would stop.
 	err = diskcluster.Await(patience, func() error {
 		var failures []error
 		for _, topic := range topicsOf(single) {
-			failures = append(failures, r.command("consume", topic, "--from", "beginning", "--to-end"))
+			failures = append(failures, r.command("consume", topic, "--from", "beginning", "--to-end", "--read-committed=false"))
 		}
 		if err := errors.Join(failures...); err != nil {
 			return errors.Join(err, r.command("holds", "accept", "--all", "--execute", "--yes"))

@@ -57,8 +57,11 @@ type ConsumeOptions struct {
 
 	// Group is a consumer group to join. The consumer commits the offsets of the records that it has processed. A group
 	// cannot be combined with Partitions and Tail. With To, the consumer stops when the whole group has reached that position.
-	Group         string
-	FromIsGiven   bool // the user chose From, and is told if the offsets of Group override it
+	Group       string
+	FromIsGiven bool // the user chose From, and is told if the offsets of Group override it
+
+	// ReadCommitted leaves out the records of aborted transactions, and ends at the last stable offset. Without it, those
+	// records are delivered with a mark; see Uncommitted.
 	ReadCommitted bool
 
 	Timeout     time.Duration // limits connecting, and the wait for records that exist; 0 for no limit
@@ -221,7 +224,7 @@ func (c *consumer) checkPositions(found logs) error {
 	var ranges []admin.LogRange
 	var late int64
 	for p, l := range found {
-		ranges = append(ranges, admin.LogRange{Partition: p, Start: l.first, End: l.last, At: l.from})
+		ranges = append(ranges, admin.LogRange{Partition: p, Start: l.first, End: l.watermark, At: l.from})
 		if c.o.readsPastTo() && l.to >= 0 {
 			late += max(l.last-l.to, 0)
 		}
@@ -232,6 +235,9 @@ func (c *consumer) checkPositions(found logs) error {
 	}
 	if warning := c.o.From.StartWarning(ranges, now); warning != "" {
 		c.say("warning: %s", warning)
+	}
+	if c.o.To != nil {
+		c.reportHidden(c.o, found)
 	}
 	if late >= lateOffsetsNotice {
 		c.say("also reading %s after the first record at --to, because they may have earlier timestamps; --assume-ordered skips them", human.Count(late, "offset"))
@@ -302,6 +308,12 @@ func (c *consumer) process(ctx context.Context, fetches kgo.Fetches) error {
 	defer clear(c.data)
 	if len(c.data) > 0 {
 		c.told = true
+		if !c.o.ReadCommitted {
+			MarkUncommitted(c.data, committedFetch(ctx, c.client))
+		}
+		if ctx.Err() != nil { // the marks may be due to the interrupt
+			return nil
+		}
 		if err := c.deliver(c.data); err != nil {
 			return c.commitDelivered(ctx, err)
 		}

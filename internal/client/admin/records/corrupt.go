@@ -45,7 +45,7 @@ func (c *consumer) skipCorrupt(ctx context.Context, p topic.Partition) error {
 	if c.o.To != nil {
 		end = c.ends[p]
 	}
-	prober, err := newProber(ctx, c, p)
+	prober, err := newProber(ctx, c.client, p, c.o.ReadCommitted)
 	if err != nil {
 		return err
 	}
@@ -181,8 +181,8 @@ type prober struct {
 	isolation kgo.IsolationLevel
 }
 
-func newProber(ctx context.Context, c *consumer, partition topic.Partition) (*prober, error) {
-	m, err := c.admin().Metadata(ctx, partition.Topic)
+func newProber(ctx context.Context, client *kgo.Client, partition topic.Partition, readCommitted bool) (*prober, error) {
+	m, err := kadm.NewClient(client).Metadata(ctx, partition.Topic)
 	if err == nil {
 		err = m.Topics.Error()
 	}
@@ -190,8 +190,8 @@ func newProber(ctx context.Context, c *consumer, partition topic.Partition) (*pr
 		return nil, err
 	}
 	p := &prober{ctx: ctx, topic: m.Topics[partition.Topic], partition: partition.Partition, isolation: kgo.ReadUncommitted()}
-	p.leader = c.client.Broker(int(p.topic.Partitions[p.partition].Leader))
-	if c.o.ReadCommitted {
+	p.leader = client.Broker(int(p.topic.Partitions[p.partition].Leader))
+	if readCommitted {
 		p.isolation = kgo.ReadCommitted()
 	}
 	return p, nil
@@ -199,12 +199,17 @@ func newProber(ctx context.Context, c *consumer, partition topic.Partition) (*pr
 
 // fetch returns the batch at an offset.
 func (p *prober) fetch(at int64) (*kmsg.FetchResponseTopicPartition, error) {
+	return p.fetchUpTo(at, 1)
+}
+
+// fetchUpTo returns the batches from an offset that fit into maxBytes. The broker returns at least one.
+func (p *prober) fetchUpTo(at int64, maxBytes int32) (*kmsg.FetchResponseTopicPartition, error) {
 	fp := kmsg.NewFetchRequestTopicPartition()
-	fp.Partition, fp.FetchOffset, fp.PartitionMaxBytes = p.partition, at, 1 // the broker then returns exactly one batch
+	fp.Partition, fp.FetchOffset, fp.PartitionMaxBytes = p.partition, at, maxBytes
 	ft := kmsg.NewFetchRequestTopic()
 	ft.Topic, ft.TopicID, ft.Partitions = p.topic.Topic, p.topic.ID, []kmsg.FetchRequestTopicPartition{fp}
 	request := kmsg.NewPtrFetchRequest()
-	request.MaxBytes, request.Topics = 1, []kmsg.FetchRequestTopic{ft}
+	request.MaxBytes, request.Topics = maxBytes, []kmsg.FetchRequestTopic{ft}
 	if p.isolation == kgo.ReadCommitted() {
 		request.IsolationLevel = 1
 	}
@@ -233,6 +238,9 @@ func (p *prober) fetch(at int64) (*kmsg.FetchResponseTopicPartition, error) {
 // or scanning their segment.
 var errPending = errors.New("the broker is still preparing the records")
 
+// pendingBackoff follows errPending. It is short because the broker does most of the waiting.
+const pendingBackoff = 10 * time.Millisecond
+
 // isRemote reports whether the leader has an offset only in tiered storage.
 func (p *prober) isRemote(offset int64) bool {
 	id := topic.Partition{Topic: p.topic.Topic, Partition: p.partition}
@@ -244,7 +252,7 @@ func (p *prober) isRemote(offset int64) bool {
 func (p *prober) probe(at int64) (int64, bool, error) {
 	result, err := p.fetch(at)
 	for ; err == errPending; result, err = p.fetch(at) {
-		time.Sleep(10 * time.Millisecond) // the broker does most of the waiting
+		time.Sleep(pendingBackoff)
 	}
 	if err != nil {
 		return 0, false, err

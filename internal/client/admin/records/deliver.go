@@ -34,6 +34,9 @@ type DeliveryError struct {
 func (e *DeliveryError) Error() string { return e.Err.Error() }
 func (e *DeliveryError) Unwrap() error { return e.Err }
 
+// regularFile is the type of a file that is not a pipe, a device or a directory.
+const regularFile = fs.FileMode(0)
+
 func hasType(out io.Writer, want fs.FileMode) bool {
 	file, ok := out.(*os.File)
 	if !ok {
@@ -78,8 +81,7 @@ func (w *Writer) Deliver(ctx context.Context, records []*kgo.Record) error {
 
 // Sync makes the output durable if it is a file. A network file system may report a full disk only now.
 func (w *Writer) Sync() error {
-	const regular = fs.FileMode(0)
-	if !hasType(w.out, regular) {
+	if !hasType(w.out, regularFile) {
 		return nil
 	}
 	err := w.out.(*os.File).Sync()

@@ -52,7 +52,7 @@ var decodedFields = []string{
 
 // part returns the key or the value, which may be shown in a decoded form. It returns that form if the caller encodes it, and
 // otherwise the original bytes.
-func (p *Parser) part(f fields, name string, form *unlabeled, encodes bool) ([]byte, error) {
+func (p *Parser) part(f fields, name string, form unlabeled, encodes bool) ([]byte, error) {
 	encoding := string(bytes.Trim(f[name+"Encoding"], `"`))
 	decoded := encoding == encodingDecoded || encoding == encodingJSON && f[name+"Schema"] != nil
 	if encodes && decoded {
@@ -97,7 +97,7 @@ func checkDownloadLine(line []byte) error {
 	}
 	var last struct{ Error string }
 	if bytes.HasPrefix(line, []byte(`{"incomplete":true,`)) && json.Unmarshal(line, &last) == nil {
-		return fmt.Errorf("the download lacks records: %.500s", last.Error)
+		return fmt.Errorf("the download lacks records: %.500s\nTo send the records that it has, remove this line", last.Error)
 	}
 	return nil
 }

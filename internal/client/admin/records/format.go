@@ -95,8 +95,11 @@ func ParseDelimiter(text string) (string, error) {
 	return string(delimiter), nil
 }
 
-// Append appends the formatted record to dst.
+// Append appends the formatted record to dst. The mark of a record that is not committed precedes it in brackets.
 func (f *Format) Append(dst []byte, r *kgo.Record) []byte {
+	if mark := Uncommitted(r); mark != "" {
+		dst = fmt.Appendf(dst, "[%s] ", mark)
+	}
 	for _, part := range f.parts {
 		if part.literal {
 			dst = append(dst, part.c)

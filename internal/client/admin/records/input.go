@@ -3,7 +3,6 @@ package records
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -24,8 +23,8 @@ type InputForm int
 const (
 	Lines      InputForm = iota // each line is a value, or a key and a value
 	Whole                       // each file is one value, byte for byte
-	JSON                        // each line is a JSON record whose strings are text
-	Base64JSON                  // each line is a JSON record whose strings are base64
+	JSON                        // JSON records whose strings are text
+	Base64JSON                  // JSON records whose strings are base64
 )
 
 // A Parser turns input into records. The zero value uses each line as a value without a key.
@@ -45,9 +44,8 @@ type Parser struct {
 	Encode                   func(*kgo.Record) error
 	EncodesKey, EncodesValue bool
 
-	order      sourceOrder
-	toldBase64 bool     // Notify has received the warning about unlabeled base64
-	toldBytes  []string // the parts, "key" or "value", for which Notify has learned that edits are ignored
+	order     sourceOrder
+	toldBytes []string // the parts, "key" or "value", for which Notify has learned that edits are ignored
 }
 
 // ParseHeaders parses headers of the form name=value.
@@ -63,15 +61,20 @@ func ParseHeaders(list []string) (headers []kgo.RecordHeader, _ error) {
 }
 
 // Records yields the records of a stream, and stops after the first error. Lines keep their bytes unless the stream
-// starts with a byte order mark, whereas JSON is read as package textfile reads it.
+// starts with a byte order mark. JSON must be valid Unicode.
 func (p *Parser) Records(in io.Reader) iter.Seq2[*kgo.Record, error] {
 	return func(yield func(*kgo.Record, error) bool) { p.read(in, "", yield) }
 }
 
-// Files yields the records of each file, and stops after the first error. Lines and JSON are read as package textfile
-// reads them. The path "-" stands for stdin, which is read as by Records.
+// Files yields the records of each file as Records does. The path "-" stands for stdin. An error that check finds comes
+// before any record, so that the user can fix the input and send it again without duplicates.
 func (p *Parser) Files(paths []string, stdin io.Reader) iter.Seq2[*kgo.Record, error] {
 	return func(yield func(*kgo.Record, error) bool) {
+		stdin, err := p.check(paths, stdin)
+		if err != nil {
+			yield(nil, err)
+			return
+		}
 		for _, path := range paths {
 			if path == "-" && !p.read(stdin, "", yield) || path != "-" && !p.readFile(path, yield) {
 				return
@@ -92,11 +95,14 @@ func (p *Parser) readFile(path string, yield func(*kgo.Record, error) bool) bool
 
 // read yields the records of a file or, if path is empty, of a stream. It reports whether it reached the end.
 func (p *Parser) read(in io.Reader, path string, yield func(*kgo.Record, error) bool) bool {
-	parts, shared := p.split(in, path != "")
+	parts, shared := p.split(in)
 	for {
-		part, number, err := parts()
+		part, at, err := parts()
 		if err == io.EOF {
 			return true
+		}
+		if err == nil && at.number == 1 && p.readsTextLines() {
+			err = p.checkFirstLine(part)
 		}
 		var r *kgo.Record
 		if err == nil {
@@ -106,11 +112,8 @@ func (p *Parser) read(in io.Reader, path string, yield func(*kgo.Record, error) 
 			err = p.Encode(r)
 		}
 		if err != nil {
-			yield(nil, p.locate(err, cmp.Or(path, "input"), number))
+			yield(nil, p.locate(err, cmp.Or(path, "input"), at))
 			return false
-		}
-		if number == 1 && p.Input == Lines && p.Delimiter == "" && p.Notify != nil {
-			p.advise(part)
 		}
 		if r == nil {
 			continue
@@ -125,113 +128,88 @@ func (p *Parser) read(in io.Reader, path string, yield func(*kgo.Record, error) 
 	}
 }
 
-func (p *Parser) locate(err error, name string, number int) error {
+// readsTextLines reports whether a line end, and not a delimiter, ends each record that is not a JSON record.
+func (p *Parser) readsTextLines() bool { return p.Input == Lines && p.Delimiter == "" }
+
+// readsJSONValues reports whether the whole input is JSON, in which each value is the value of a record.
+func (p *Parser) readsJSONValues() bool {
+	return p.readsTextLines() && p.EncodesValue && p.KeySeparator == "" && !p.Tombstones
+}
+
+func (p *Parser) locate(err error, name string, at place) error {
 	switch {
-	case errors.As(err, new(*textfile.LineError)) && p.Input == Lines:
-		return fmt.Errorf("%s %w\nTo send the bytes unchanged, use --whole or --delimiter", name, err)
-	case errors.As(err, new(*textfile.LineError)):
-		return fmt.Errorf("%s %w", name, err)
 	case p.Input == Whole:
 		return fmt.Errorf("%s: %w", name, err)
 	case p.Delimiter != "":
-		return fmt.Errorf("%s record %d: %w", name, number, err)
+		return fmt.Errorf("%s record %d: %w", name, at.number, err)
+	case at.item > 0:
+		return fmt.Errorf("%s line %d, item %d of the array: %w", name, at.number, at.item, err)
 	}
-	return fmt.Errorf("%s line %d: %w", name, number, err)
+	return fmt.Errorf("%s line %d: %w", name, at.number, err)
 }
 
-// advise looks at the first line for signs that the user wanted another input form.
-func (p *Parser) advise(line []byte) {
+// checkFirstLine looks for signs that the user wanted another input form.
+func (p *Parser) checkFirstLine(line []byte) error {
 	switch {
 	case bytes.HasPrefix(line, []byte("\xff\xfe")) || bytes.HasPrefix(line, []byte("\xfe\xff")):
-		p.Notify("standard input starts with a byte order mark and is sent unchanged; to convert it to UTF-8, give the file as an argument")
+		return errors.New(`it starts with the byte order mark of UTF-16, but may be binary: save it as UTF-8, or send its bytes with --delimiter '\n'`)
+	case p.Notify == nil:
 	case bytes.HasPrefix(line, []byte(`{"topic":`)) && bytes.Contains(line, []byte(`"timestampType":`)):
 		p.Notify("the input looks like JSON records of gregor consume, but each line is sent as a value; to restore the records, add --json")
+	case string(line) == "[" || string(line) == "{":
+		p.Notify("the input looks like indented JSON, but each line is sent as a value; use --whole, or make one line of each value with jq -c")
 	case csvDownloadAdvice(line) != "":
 		p.Notify(csvDownloadAdvice(line))
 	}
+	return nil
 }
 
-// A partReader returns the next part of the input and its number, or io.EOF.
-type partReader func() (part []byte, number int, err error)
+// A place says where a part is in the input. Both fields count from 1.
+type place struct {
+	number int // of the line, or of the part if the input has a delimiter
+	item   int // in an array; 0 for none
+}
+
+// A partReader returns the next part of the input and its place, or io.EOF.
+type partReader func() (part []byte, at place, err error)
 
 // split returns the splitter too if the parts refer to its buffers. Otherwise the caller may keep them.
-func (p *Parser) split(in io.Reader, isFile bool) (partReader, *splitter) {
+func (p *Parser) split(in io.Reader) (partReader, *splitter) {
 	switch {
 	case p.Input == Whole:
 		return wholeInput(in), nil
 	case p.Input != Lines:
-		return jsonValues(textLines(in)), nil
-	case isFile && p.Delimiter == "":
-		return textLines(in), nil
+		return arrayItems(jsonValues(unicodeLines(in)), func([]byte, []arrayItem) (bool, error) { return true, nil }), nil
+	case p.readsJSONValues():
+		return arrayItems(jsonValues(unicodeLines(in)), p.isListOfValues), nil
 	}
 	growPipe(in)
 	if p.Delimiter == "" {
 		in = textfile.NewReader(in)
 	}
 	s, number := newSplitter(in, cmp.Or(p.Delimiter, "\n")), 0
-	return func() ([]byte, int, error) {
+	return func() ([]byte, place, error) {
 		part, err := s.next()
 		if p.Delimiter == "" && len(part) > 0 && part[len(part)-1] == '\r' {
 			part = part[:len(part)-1]
 		}
 		number++
-		return part, number, err
+		return part, place{number: number}, err
 	}, s
 }
 
 func wholeInput(in io.Reader) partReader {
 	done := false
-	return func() ([]byte, int, error) {
+	return func() ([]byte, place, error) {
 		if done {
-			return nil, 0, io.EOF
+			return nil, place{}, io.EOF
 		}
 		done = true
 		data, err := io.ReadAll(io.LimitReader(in, recordSizeMax+1))
 		if len(data) > recordSizeMax {
 			err = errTooLong()
 		}
-		return data, 1, err
-	}
-}
-
-func textLines(in io.Reader) partReader {
-	s := textfile.NewScanner(in, recordSizeMax)
-	return func() ([]byte, int, error) {
-		if !s.Scan() {
-			return nil, s.Line() + 1, cmp.Or(s.Err(), io.EOF)
-		}
-		return append([]byte{}, s.Bytes()...), s.Line(), nil
-	}
-}
-
-// jsonValues skips blank lines. It joins and compacts an object that is indented as jq prints it, with its outer
-// brackets on lines of their own, because the indentation is not part of the data.
-func jsonValues(lines partReader) partReader {
-	return func() (value []byte, number int, err error) {
-		for len(value) == 0 && err == nil {
-			value, number, err = lines()
-			value = bytes.TrimSpace(value)
-		}
-		if string(value) != "{" {
-			return value, number, err
-		}
-		for closed := false; !closed; {
-			line, _, err := lines()
-			switch {
-			case err == io.EOF:
-				return value, number, nil // parsing reports what is missing
-			case err != nil:
-				return nil, number, err
-			case len(value) > recordSizeMax:
-				return nil, number, errTooLong()
-			}
-			closed = bytes.HasPrefix(line, []byte("}"))
-			value = append(append(value, '\n'), line...)
-		}
-		if compact := new(bytes.Buffer); json.Compact(compact, value) == nil {
-			value = compact.Bytes()
-		}
-		return value, number, nil
+		return data, place{number: 1}, err
 	}
 }
 
@@ -246,6 +224,8 @@ func (p *Parser) parse(part []byte) (*kgo.Record, error) {
 		return nil, nil
 	case p.Tombstones:
 		return &kgo.Record{Key: part}, nil
+	case p.Delimiter != "" && p.EncodesValue && len(bytes.TrimSpace(part)) == 0: // as after the last delimiter
+		return nil, nil
 	}
 	return &kgo.Record{Key: p.Key, Value: p.null(part)}, nil
 }

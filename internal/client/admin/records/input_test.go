@@ -3,6 +3,7 @@ package records
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -18,6 +19,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/gregor-kafka/gregor/internal/support/human"
+	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 )
 
 // listing describes each record as key=value and its headers, with - for null, and ends with any error.
@@ -60,7 +62,7 @@ func TestParseStream(t *testing.T) {
 	f(Parser{}, "", "")
 	f(Parser{KeySeparator: ":"}, "\ufeffk:1\n", "<k>=<1>")
 	f(Parser{}, "\xff\xfea\x00\r\x00\n\x00", "-=<a>")
-	f(Parser{}, "\xff\xfe\n", "-=<\xff\xfe>")
+	f(Parser{}, "\xff\xfe\n", "error: input line 1: it starts with the byte order mark")
 	f(Parser{Delimiter: "\n"}, "\ufeffa", "-=<\ufeffa>")
 	f(Parser{}, "a\n\nb\r\n\xef\xbb\xbf\xff\x00\rc", "-=<a> -=<> -=<b> -=<\xef\xbb\xbf\xff\x00\rc>")
 	f(Parser{Delimiter: "\n"}, "a\r\n", "-=<a\r>")
@@ -76,6 +78,10 @@ func TestParseStream(t *testing.T) {
 	f(text, `{"key":"user","value":"test"}`+"\r\n\r\n"+`{"key":7,"value":{"n": 12345678901234567890.0}}`, `<user>=<test> <7>=<{"n": 12345678901234567890.0}>`)
 	f(text, "\xef\xbb\xbf"+`{"value":"\ud83d\ude00\\ud800","headers":{"a":"1","a":null}}`, `-=<😀\ud800>,a:<1>,a:-`)
 	f(text, "{\n  \"value\": {\n    \"a\": 1\n  }\n}\n{\"value\":\"\"}", `-=<{"a":1}> -=<>`)
+	f(text, "{\"key\":1,\n\"value\":[1,\n 2]}\r{\"value\":2}", `<1>=<[1,2]> -=<2>`)
+	f(text, `[{"value":{"a": 1}}, {"value":2}]`+"\n[]\n[\n {\"value\": [\n 3]},\n {}\n]", `-=<{"a": 1}> -=<2> -=<[3]> error: input line 6, item 2 of the array: field "value"`)
+	f(text, "[\n{\"value\":1},\n]\n{}", "error: input line 3: invalid JSON in the value that starts on line 1")
+	f(text, `{"value":1,"timestamp":"1970-01-20T16:13:20Z"}`, `-=<1>`)
 	f(text, `{"value":"a","valueEncoding":"json"}`, `-=<"a">`)
 	f(encoded, `{"Key":"aw==","value":null,"headers":[["h","AP8="]]}`, "<k>=-,h:<\x00\xff>")
 	f(encoded, `{"value":"AA==","control":{}}`, "")
@@ -86,7 +92,9 @@ func TestParseStream(t *testing.T) {
 			`{"key":"dXNlcg=="}`:                     `field "value" is missing`,
 			`{}`:                                     `field "value" is missing`,
 			`null`:                                   `want an object`,
-			`[{"value":""}]`:                         `found an array`,
+			`[{"value":""}`:                          `invalid JSON record`,
+			"{\"value\":\"caf\xe9\"}":                `the JSON is not in UTF-8`,
+			`{"value":"","timestamp":1700000000}`:    `field "timestamp": 1700000000 seems to count seconds`,
 			`{"value":""} x`:                         `invalid JSON record`,
 			"{\n":                                    `invalid JSON record`,
 			`{"value":"","value":null}`:              `field "value" appears twice`,
@@ -101,7 +109,7 @@ func TestParseStream(t *testing.T) {
 			f(p, "\n"+input, "error: input line 2: "+want)
 		}
 	}
-	f(encoded, `{"key":"user","value":"hello"}`, "error: input line 1: field \"value\": \"hello\" is not base64\nWith --json, keys and values are base64")
+	f(encoded, `{"value":"hello"}`, "error: input line 1: field \"value\": \"hello\" is not base64\nWith --json, keys and values are base64")
 	f(text, string(AppendBase64JSON(nil, &kgo.Record{Value: []byte("a")})), `error: input line 1: the record has no "valueEncoding"`)
 }
 
@@ -139,19 +147,88 @@ func TestChunksAreReusedOnlyAfterAllRecords(t *testing.T) {
 	}
 }
 
-func TestFilesAsPeopleSaveThem(t *testing.T) {
+func writeInput(t *testing.T, content string) string {
 	path := filepath.Join(t.TempDir(), "input")
-	for _, content := range []string{"é\nb\n", "\xef\xbb\xbfé\r\nb", "\xe9\rb\r", "\xff\xfe\xe9\x00\r\x00\n\x00b\x00"} {
-		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if got := listing(new(Parser).Files([]string{path, "-"}, strings.NewReader("\xe9"))); got != "-=<é> -=<b> -=<\xe9>" {
-			t.Errorf("%q: got %q", content, got)
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func TestFileGivesTheSameRecordsAsStandardInput(t *testing.T) {
+	for content, want := range map[string]string{
+		"é\nb\n":                            "-=<é> -=<b>",
+		"\xef\xbb\xbfé\r\nb":                "-=<é> -=<b>",
+		"\xff\xfe\xe9\x00\r\x00\n\x00b\x00": "-=<é> -=<b>",
+		"5 \x80\ncafé \xff":                 "-=<5 \x80> -=<café \xff>",
+		"a\x00\rb\n":                        "-=<a\x00\rb>",
+	} {
+		path := writeInput(t, content)
+		if got := listing(new(Parser).Files([]string{path, "-"}, strings.NewReader(content))); got != want+" "+want {
+			t.Errorf("%q: got %q, want %q twice", content, got, want)
 		}
 		if got := listing((&Parser{Input: Whole}).Files([]string{path}, nil)); got != "-=<"+content+">" {
 			t.Errorf("%q as a whole: got %q", content, got)
 		}
 	}
+}
+
+func TestMalformedInputYieldsNoRecord(t *testing.T) {
+	const good, bad = "a:1\n", "b:2\nc\n"
+	redirected, err := os.Open(writeInput(t, bad))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer redirected.Close()
+	f := func(stdin io.Reader, paths ...string) {
+		t.Helper()
+		got := listing((&Parser{KeySeparator: ":"}).Files(paths, stdin))
+		if !strings.HasPrefix(got, "error: ") || !strings.Contains(got, "line 2: no key separator") {
+			t.Errorf("%v: got %q", paths, got)
+		}
+	}
+	f(strings.NewReader(good), "-", writeInput(t, good), writeInput(t, bad))
+	f(strings.NewReader(bad), "-")
+	f(redirected, "-")
+}
+
+func TestSlowPipeIsSentBeforeItEnds(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		in, out := io.Pipe()
+		go io.WriteString(out, `{"value":1}`+"\n"+`{"val`)
+		got := ""
+		for r, err := range (&Parser{Input: JSON}).Files([]string{"-"}, in) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got += string(r.Value); got == "1" {
+				go func() { io.WriteString(out, `ue":2}`); out.Close() }()
+			}
+		}
+		if got != "12" {
+			t.Errorf("got the values %q", got)
+		}
+	})
+}
+
+func TestValuesForASchema(t *testing.T) {
+	f := func(firstCharacters, input, want string) {
+		t.Helper()
+		p := Parser{EncodesValue: true, NullMarker: "NULL", Encode: func(r *kgo.Record) error {
+			if r.Value != nil && (!json.Valid(r.Value) || !strings.Contains(firstCharacters, string(r.Value[:1]))) {
+				return errors.New("no match")
+			}
+			return nil
+		}}
+		if got := listing(p.Records(strings.NewReader(input))); !strings.HasPrefix(got, want) || !strings.Contains(want, "error") && got != want {
+			t.Errorf("%q:\n got %q\nwant %q", input, got, want)
+		}
+	}
+	f("{", "{}\n\n{\n  \"a\": 1\n}\nNULL\n \n", `-=<{}> -=<{"a":1}> -=-`)
+	f("{", "[{},\n{},\n7]", "-=<{}> -=<{}> error: input line 3, item 3 of the array: no match")
+	f("[", "[{},{}]\n[]", "-=<[{},{}]> -=<[]>")
+	f("[{1", "[1,1]\n[{}]", "-=<[1,1]> error: input line 2: the schema accepts both")
+	f("07", "007", "error: input line 1: no match")
 }
 
 func TestJSONShowsDataReadably(t *testing.T) {

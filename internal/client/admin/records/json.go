@@ -82,6 +82,9 @@ func appendMetadata(dst []byte, r *kgo.Record) []byte {
 	if n := DeliveryCount(r); n > 0 {
 		dst = strconv.AppendInt(append(dst, `,"deliveryCount":`...), int64(n), 10)
 	}
+	if mark := Uncommitted(r); mark != "" {
+		dst = appendString(append(dst, `,"transaction":`...), []byte(mark))
+	}
 	dst = strconv.AppendInt(append(dst, `,"timestamp":`...), r.Timestamp.UnixMilli(), 10)
 	dst = append(append(dst, `,"timestampType":"`...), timestampType(r)...)
 	dst = append(dst, `","leaderEpoch":`...)

@@ -24,7 +24,7 @@ To send each line unchanged as a value, leave out --json and --input-format`
 
 // recordFields are the fields that a JSON record may have.
 var recordFields = append([]string{"key", "keyEncoding", "value", "valueEncoding", "headers", "timestamp", "partition",
-	"topic", "offset", "timestampType", "leaderEpoch", "deliveryCount", "decoded", "control"}, decodedFields...)
+	"topic", "offset", "timestampType", "leaderEpoch", "deliveryCount", "transaction", "decoded", "control"}, decodedFields...)
 
 // A member is a field of a JSON object. The value is its exact source text.
 type member struct {
@@ -79,7 +79,7 @@ func parseFields(object []byte, known ...string) (fields, error) {
 
 func isNull(value json.RawMessage) bool { return value == nil || string(value) == "null" }
 
-// parseJSON converts one record in either JSON form. It returns nil for a transaction marker, which gregor dump prints.
+// parseJSON converts one record in either JSON form. It returns nil for a commit marker, which gregor dump prints.
 // The record keeps no reference to line.
 func (p *Parser) parseJSON(line []byte) (*kgo.Record, error) {
 	if err := checkDownloadLine(line); err != nil {
@@ -88,15 +88,18 @@ func (p *Parser) parseJSON(line []byte) (*kgo.Record, error) {
 	if !json.Valid(line) {
 		return nil, fmt.Errorf("invalid JSON record: %w\n%s", json.Unmarshal(line, new(json.RawMessage)), recordShape)
 	}
-	if line[0] == '[' {
-		return nil, fmt.Errorf("found an array: convert it to one record per line with jq -c '.[]'\n%s", recordShape)
-	}
 	f, err := parseFields(line, recordFields...)
 	switch {
 	case err != nil && p.Input == Base64JSON:
 		return nil, fmt.Errorf("%w\nWith --json, keys and values are base64.\n%s", err, recordShape)
 	case err != nil:
 		return nil, fmt.Errorf("%w\n%s", err, recordShape)
+	case !isNull(f["transaction"]):
+		return nil, fmt.Errorf(`the record's transaction is %s, but its copy would count as committed: leave the record out, or remove the field "transaction"`,
+			excerpt(f["transaction"]))
+	case bytes.Contains(f["control"], []byte(`"ABORT"`)):
+		return nil, errors.New("this marker aborts a transaction, but the copies of its records would count as committed: " +
+			"read the topic with gregor consume, or remove those records and the marker")
 	case f["control"] != nil:
 		return nil, nil
 	case p.Input == JSON && f.fromBase64Form() && (f.isString("key") || f.isString("value")):
@@ -105,7 +108,7 @@ func (p *Parser) parseJSON(line []byte) (*kgo.Record, error) {
 	if p.Notify != nil && p.order.reversed(f) {
 		p.Notify("the offsets in the input decrease, so records are written in another order than they had; in the console, download them oldest first")
 	}
-	r, form := &kgo.Record{}, &unlabeled{base64: p.Input == Base64JSON}
+	r, form := &kgo.Record{}, p.unlabeledIn(f)
 	if r.Key, err = p.part(f, "key", form, p.EncodesKey); err != nil {
 		return nil, err
 	}
@@ -115,7 +118,7 @@ func (p *Parser) parseJSON(line []byte) (*kgo.Record, error) {
 	if r.Headers, err = parseJSONHeaders(f["headers"], form); err != nil {
 		return nil, fmt.Errorf(`field "headers": %w`, err)
 	}
-	if r.Timestamp, err = parseTimestamp(f["timestamp"]); err != nil {
+	if r.Timestamp, err = f.timestamp(); err != nil {
 		return nil, err
 	}
 	if p.Input == Base64JSON && !f.hasEncoding() && r.Timestamp.UnixMilli() < 0 {
@@ -128,20 +131,42 @@ func (p *Parser) parseJSON(line []byte) (*kgo.Record, error) {
 		}
 		r.Partition = int32(n)
 	}
-	if form.example != nil && !f.fromBase64Form() && p.Notify != nil && !p.toldBase64 {
-		p.toldBase64 = true
-		p.Notify(fmt.Sprintf("warning: --json reads %s as base64, so the record gets the decoded bytes and not that text\n"+
-			`For text, use --input-format json. If base64 is intended, add "keyEncoding":"base64" or "valueEncoding":"base64"`, excerpt(form.example)))
-	}
 	return r, nil
 }
 
-// unlabeled says how to read a record's data that has no encoding field. Many words are valid base64, so the data
-// itself cannot show which is meant.
-type unlabeled struct {
-	base64  bool
-	example json.RawMessage // the last such string that was decoded from base64 and was not empty
+// unlabeled says how to read a record's data that has no encoding field.
+type unlabeled int
+
+const (
+	asText            unlabeled = iota
+	asBase64                    // in a record that gregor has printed
+	asBase64IfEvident           // in a record that a person or another program has written, who may have meant text
+)
+
+func (p *Parser) unlabeledIn(f fields) unlabeled {
+	switch {
+	case p.Input != Base64JSON:
+		return asText
+	case f.fromBase64Form():
+		return asBase64
+	}
+	return asBase64IfEvident
 }
+
+// mayBeText reports whether valid base64 may also be a word, a name or an ID, such as "user" or "1200". That is unlikely if it
+// has padding, or decodes to a schema ID or to text.
+func mayBeText(quoted json.RawMessage, data []byte) bool {
+	const framingSize, groupSize = 5, 3
+	padded := bytes.HasSuffix(quoted, []byte(`="`))
+	framed := len(data) >= framingSize && data[0] == 0 && data[1] == 0
+	readable := human.PrintableLines(string(data)) == string(data)
+	if len(data) == groupSize { // too short to be evidence otherwise: "bill" decodes to "n)e"
+		readable = !bytes.ContainsFunc(data, func(c rune) bool { return !strings.ContainsRune(nameCharacters, c) })
+	}
+	return !padded && !framed && !readable
+}
+
+const nameCharacters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789 .:_-"
 
 func (f fields) hasEncoding() bool { return f["keyEncoding"] != nil || f["valueEncoding"] != nil }
 
@@ -153,9 +178,9 @@ func (f fields) fromBase64Form() bool {
 }
 
 // data decodes the key or the value.
-func (f fields) data(name string, form *unlabeled) ([]byte, error) {
+func (f fields) data(name string, form unlabeled) ([]byte, error) {
 	value, encoding := f[name], encodingText
-	if form.base64 {
+	if form != asText {
 		encoding = encodingBase64
 	}
 	given := f[name+"Encoding"]
@@ -168,8 +193,9 @@ func (f fields) data(name string, form *unlabeled) ([]byte, error) {
 		return nil, fmt.Errorf("field %q: %w\nWith --json, keys and values are base64, even if they look like words. For text and JSON, use --input-format json", name, err)
 	case err != nil:
 		return nil, fmt.Errorf("field %q: %w", name, err)
-	case form.base64 && isNull(given) && len(data) > 0:
-		form.example = value
+	case form == asBase64IfEvident && isNull(given) && mayBeText(value, data):
+		return nil, fmt.Errorf("field %q: %s may be text or base64\n"+
+			`For text, use --input-format json. For base64, add "keyEncoding":"base64" or "valueEncoding":"base64"`, name, excerpt(value))
 	}
 	return data, nil
 }
@@ -224,7 +250,7 @@ func hasLoneSurrogate(s []byte) bool {
 }
 
 // parseJSONHeaders reads an array of headers, or an object that maps names to values.
-func parseJSONHeaders(value json.RawMessage, form *unlabeled) (headers []kgo.RecordHeader, _ error) {
+func parseJSONHeaders(value json.RawMessage, form unlabeled) (headers []kgo.RecordHeader, _ error) {
 	if isNull(value) {
 		return nil, nil
 	}
@@ -253,13 +279,13 @@ func parseJSONHeaders(value json.RawMessage, form *unlabeled) (headers []kgo.Rec
 }
 
 // parseJSONHeader reads {"key":name,"value":value} or, in the base64 form, [name,value].
-func parseJSONHeader(item json.RawMessage, form *unlabeled) (h kgo.RecordHeader, err error) {
+func parseJSONHeader(item json.RawMessage, form unlabeled) (h kgo.RecordHeader, err error) {
 	var f fields
 	var pair []json.RawMessage
 	switch {
 	case item[0] == '{':
 		f, err = parseFields(item, "key", "keyEncoding", "value", "valueEncoding")
-	case form.base64 && json.Unmarshal(item, &pair) == nil && len(pair) == 2:
+	case form != asText && json.Unmarshal(item, &pair) == nil && len(pair) == 2:
 		f = fields{"key": pair[0], "value": pair[1]}
 	default:
 		err = fmt.Errorf(`want {"key":NAME,"value":VALUE} or, with --json, [NAME,BASE64]; found %s`, excerpt(item))
@@ -270,13 +296,26 @@ func parseJSONHeader(item json.RawMessage, form *unlabeled) (h kgo.RecordHeader,
 	if !f.isString("key") {
 		return h, fmt.Errorf("the name of the header %s is not a string", excerpt(item))
 	}
-	name, err := f.data("key", new(unlabeled))
+	name, err := f.data("key", asText)
 	if err != nil {
 		return h, err
 	}
 	h.Key = string(name)
 	h.Value, err = f.data("value", form)
 	return h, err
+}
+
+// timestamp returns the time of a record. It rejects a number that may count seconds, because retention would delete a record
+// of 1970 at once. The timestamp of a record that gregor has printed is exact.
+func (f fields) timestamp() (time.Time, error) {
+	const secondsMin, secondsMax = 1e7, 1e11 // as milliseconds, they end in March 1973
+	n, err := strconv.ParseInt(string(f["timestamp"]), 10, 64)
+	mayBeSeconds := err == nil && secondsMin <= n && n < secondsMax
+	if mayBeSeconds && f["timestampType"] == nil {
+		return time.Time{}, fmt.Errorf(`field "timestamp": %d seems to count seconds, but the unit is milliseconds: write %[1]d000 for %s, or %q if you mean that time`,
+			n, time.Unix(n, 0).UTC().Format(time.RFC3339), time.UnixMilli(n).UTC().Format(time.RFC3339Nano))
+	}
+	return parseTimestamp(f["timestamp"])
 }
 
 // parseTimestamp reads milliseconds or an RFC 3339 time. It returns the zero time if there is no timestamp.

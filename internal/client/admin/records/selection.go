@@ -30,6 +30,7 @@ type spans map[topic.Partition]span
 // logOffsets are the offsets of one partition from which its span follows.
 type logOffsets struct {
 	first, last int64 // of the log; last is math.MaxInt64 if it was not needed
+	watermark   int64 // the high watermark, which is after last only while a transaction is open
 	from, to    int64 // the results of admin.ListTimeOffsets
 }
 
@@ -50,6 +51,15 @@ func (o ConsumeOptions) spans(found logs) spans {
 		result[p] = span{o.From.Resolve(l.first, l.last, l.from), min(l.last, to.Resolve(l.first, l.last, l.to))}
 	}
 	return result
+}
+
+// hidden returns how many offsets an open transaction removes from the span of a partition.
+func (o ConsumeOptions) hidden(l logOffsets) int64 {
+	end := l.watermark
+	if o.To != nil && !o.readsPastTo() {
+		end = min(end, o.To.Resolve(l.first, l.watermark, l.to))
+	}
+	return max(0, end-l.last)
 }
 
 // ParsePatterns returns an expression that matches a topic name if any pattern matches all of it, as in Kafka.
@@ -140,20 +150,24 @@ func (o ConsumeOptions) offsets(ctx context.Context, adm *kadm.Client, list []to
 		names = append(names, p.Topic)
 	}
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
-	listEnds, to := adm.ListEndOffsets, *cmp.Or(o.To, new(admin.End()))
-	if o.ReadCommitted {
-		listEnds = adm.ListCommittedOffsets
-	}
+	to := *cmp.Or(o.To, new(admin.End()))
 	earliest := listed(adm.ListStartOffsets(ctx, names...))
-	ends := sync.OnceValues(func() (kadm.ListedOffsets, error) { return listEnds(ctx, names...) })
+	watermarks := sync.OnceValues(func() (kadm.ListedOffsets, error) { return adm.ListEndOffsets(ctx, names...) })
+	stableOffsets := sync.OnceValues(func() (kadm.ListedOffsets, error) { return adm.ListCommittedOffsets(ctx, names...) })
 	fromTime, toTime := listed(admin.ListTimeOffsets(ctx, adm, o.From, names...)), listed(admin.ListTimeOffsets(ctx, adm, to, names...))
 	for _, p := range list {
 		var err error
-		first, at, last := earliest(p, &err), fromTime(p, &err), int64(math.MaxInt64)
-		if o.To != nil || o.Tail > 0 || o.From.NeedsEnd(first, at) {
-			last = listed(ends())(p, &err)
+		l := logOffsets{first: earliest(p, &err), from: fromTime(p, &err), to: toTime(p, &err), last: math.MaxInt64, watermark: math.MaxInt64}
+		if o.To != nil || o.Tail > 0 || o.From.NeedsEnd(l.first, l.from) {
+			// The high watermark comes first, so that records which arrive between the requests do not count as hidden.
+			l.watermark = listed(watermarks())(p, &err)
+			l.last = l.watermark
+			if o.ReadCommitted {
+				l.last = listed(stableOffsets())(p, &err)
+				l.watermark = max(l.watermark, l.last)
+			}
 		}
-		found[p] = logOffsets{first, last, at, toTime(p, &err)}
+		found[p] = l
 		if err != nil {
 			return nil, fmt.Errorf("topic %s partition %d: %w", p.Topic, p.Partition, err)
 		}

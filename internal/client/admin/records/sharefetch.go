@@ -101,12 +101,22 @@ func (f *shareFetcher) poll(ctx context.Context, partitions []sharePartition) er
 	}
 	f.m.budget.giveBack(limit - int64(len(records)))
 	if len(records) > 0 {
+		f.markUncommitted(ctx, records)
 		f.process(ctx, resp, records, others)
 		f.released = f.m.o.Ack == Release
 	} else {
 		_ = f.acknowledge(others) // they are acquired again after a failure
 	}
 	return err
+}
+
+// markUncommitted is needed because the group, and not its member, chooses the isolation level.
+func (f *shareFetcher) markUncommitted(ctx context.Context, acquired []acquisition) {
+	list := make([]*kgo.Record, len(acquired))
+	for i, a := range acquired {
+		list[i] = a.record
+	}
+	MarkUncommitted(list, committedFetch(ctx, f.m.client))
 }
 
 func (f *shareFetcher) fetch(partitions []sharePartition, limit int64) (*kmsg.ShareFetchResponse, error) {

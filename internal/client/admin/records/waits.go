@@ -39,6 +39,8 @@ type waits struct {
 	told         bool // the user has seen records, or has been told that the consumer waits for them
 	toldStall    bool // the user has been told about the current silence
 	toldFailure  bool
+	hiddenAsked  time.Time // when the consumer last looked for an open transaction
+	toldHidden   bool
 }
 
 func (c *consumer) admin() *kadm.Client { return kadm.NewClient(c.client) }
@@ -77,6 +79,9 @@ func (c *consumer) checkWait(ctx context.Context) (stop bool, _ error) {
 	if c.o.Group == "" && time.Since(c.discovered) >= discoveryInterval && c.silence() < silenceMax {
 		c.discover(ctx)
 	}
+	if c.o.ReadCommitted && !c.toldHidden && min(idle, time.Since(c.hiddenAsked)) >= silenceMax && c.silence() < silenceMax {
+		c.checkHidden(ctx)
+	}
 	silent := idle >= silenceMax && c.silence() >= silenceMax && !c.joining()
 	switch {
 	case silent && !c.toldStall:
@@ -93,6 +98,31 @@ func (c *consumer) checkWait(ctx context.Context) (stop bool, _ error) {
 	}
 	c.toldStall = silent
 	return false, nil
+}
+
+// checkHidden tells the user once if the consumer waits for an open transaction. After a failure the next call tries again.
+func (c *consumer) checkHidden(ctx context.Context) {
+	o := c.o
+	o.From, o.To = admin.Position{}, new(admin.End())
+	found, _ := within(ctx, c.checkLimit(), func(ctx context.Context) (logs, error) { return o.locate(ctx, c.client) })
+	c.hiddenAsked, c.toldHidden = time.Now(), c.reportHidden(o, found)
+}
+
+// reportHidden tells the user about the selected offsets that are past a last stable offset, and reports whether there are any.
+func (c *consumer) reportHidden(o ConsumeOptions, found logs) bool {
+	var hidden int64
+	var first topic.Partition
+	for _, p := range slices.SortedFunc(maps.Keys(found), topic.Partition.Compare) {
+		if hidden == 0 {
+			first = p
+		}
+		hidden += o.hidden(found[p])
+	}
+	if hidden > 0 {
+		c.say(`an open transaction hides %s, from offset %d of %v; see "gregor transactions list", or read them with --read-committed=false`,
+			human.Count(hidden, "offset"), found[first].last, first)
+	}
+	return hidden > 0
 }
 
 func (c *consumer) joining() bool {
@@ -171,7 +201,7 @@ func (c *consumer) skipEmptyEnds(ctx context.Context) {
 	empty := make(chan topic.Partition, len(remaining))
 	_, _ = within(ctx, c.checkLimit(), func(ctx context.Context) (struct{}, error) { // a partition that fails stays unfinished
 		for p, s := range remaining {
-			if prober, err := newProber(ctx, c, p); err == nil && prober.isEmpty(s) {
+			if prober, err := newProber(ctx, c.client, p, c.o.ReadCommitted); err == nil && prober.isEmpty(s) {
 				empty <- p
 			}
 		}
