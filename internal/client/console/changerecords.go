@@ -181,6 +181,7 @@ func planRecord(r *request, t admin.TopicOutline, record *kgo.Record, earlier an
 		subjects := r.subjectsOfTopic(t.Name)
 		defer subjects.close()
 		plan.Warnings = append(plan.Warnings, subjects.warnings(record)...)
+		plan.Facts = append(subjects.registry.previewDecoded(record), plan.Facts...)
 	}
 	return plan, nil
 }

@@ -86,9 +86,10 @@ type changePlan struct {
 
 // A changeFact describes the resource or the record in a preview.
 type changeFact struct {
-	Name  string `json:"name"`
-	Value string `json:"value"`
-	Code  bool   `json:"-"` // Value is data, and keeps its white space
+	Name  string       `json:"name"`
+	Value string       `json:"value"`
+	Code  bool         `json:"-"` // Value is data, and keeps its white space
+	Diff  []valuePiece `json:"-"` // the lines of Value, if it is a diff
 }
 
 // A changeResult says what a plan has done.

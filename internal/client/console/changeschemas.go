@@ -62,8 +62,7 @@ func (e *recordEncoding) encode(registry registryAccess, in changeInput, record 
 		return nil, fieldErrorf(part, "the %s %w\n%s", part, err, encodingAdvice(encoder.Schema, p, data))
 	}
 	s := encoder.Schema
-	e.facts = append(e.facts, previewData(label+" as JSON", data, previewBytes),
-		changeFact{Name: label + " schema", Value: fmt.Sprintf("%s, version %d (%s, ID %d)", s.Subject, s.Version, s.Type, s.ID)})
+	e.facts = append(e.facts, changeFact{Name: label + " schema", Value: fmt.Sprintf("%s, version %d (%s, ID %d)", s.Subject, s.Version, s.Type, s.ID)})
 	if s.Type == schema.Protobuf {
 		e.facts = append(e.facts, changeFact{Name: label + " message", Value: cmp.Or(message, "the first of the file")})
 	}

@@ -32,11 +32,7 @@ type recordCodec struct {
 // codecOf returns the codec of a part that has a schema ID. It fails unless the part's JSON encodes to the stored data again,
 // because an edit would otherwise also change what the user has not touched.
 func (a registryAccess) codecOf(record *kgo.Record, p decode.Part) (*recordCodec, error) {
-	decoder, err := a.r.catalog().Decoder("auto", "auto")
-	if err != nil {
-		return nil, err
-	}
-	decoded := decoder.Decode(a.r.ctx, new(typed.Builder), record, p)
+	decoded := a.decode(record, p)
 	if problem := decoded.Error + decoded.Warning; problem != "" {
 		return nil, errors.New(problem)
 	}
@@ -70,6 +66,12 @@ func (a registryAccess) codecOf(record *kgo.Record, p decode.Part) (*recordCodec
 		}
 	}
 	return nil, errors.New("its JSON does not encode to the same data again")
+}
+
+// decode returns a part as consumers with the registry's schemas read it.
+func (a registryAccess) decode(record *kgo.Record, p decode.Part) decode.Result {
+	decoder, _ := a.r.catalog().Decoder("auto", "auto") // every catalog has this format
+	return decoder.Decode(a.r.ctx, new(typed.Builder), record, p)
 }
 
 func (c *recordCodec) String() string {

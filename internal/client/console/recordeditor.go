@@ -47,7 +47,7 @@ type editablePart struct {
 
 func (e *recordEditor) offer(p decode.Part) editablePart {
 	data := p.Of(e.source)
-	part := editablePart{name: p.String(), label: [...]string{decode.Key: "Key", decode.Value: "Value"}[p]}
+	part := editablePart{name: p.String(), label: partLabel(p)}
 	if decode.HasSchemaID(e.source, p) {
 		part.codec, part.noCodec = e.registry.codecOf(e.source, p)
 	}
@@ -147,8 +147,23 @@ func (e *recordEditor) apply(in changeInput) (*recordEdit, error) {
 	if formatHeaderLines(edit.record.Headers) != formatHeaderLines(e.source.Headers) {
 		edit.parts = append(edit.parts, "headers")
 	}
-	edit.facts = slices.Insert(edit.facts, 0, changeFact{Name: "Edited", Value: cmp.Or(strings.Join(edit.parts, ", "), "nothing")})
-	return edit, cmp.Or(badKey, badValue, badHeaders)
+	if err := cmp.Or(badKey, badValue, badHeaders); err != nil {
+		return nil, err
+	}
+	edit.facts = append([]changeFact{{Name: "Edited", Value: cmp.Or(strings.Join(edit.parts, ", "), "nothing")}}, e.diffs(edit)...)
+	return edit, nil
+}
+
+// diffs compares what the bytes of each edited part decode to, before and after the edit.
+func (e *recordEditor) diffs(edit *recordEdit) (facts []changeFact) {
+	edited := edit.record
+	edited.Topic = e.source.Topic // selects the context of the schemas
+	for _, p := range []decode.Part{decode.Key, decode.Value} {
+		if slices.Contains(edit.parts, p.String()) {
+			facts = append(facts, previewDiff(p.String(), e.registry.comparable(e.source, p), e.registry.comparable(&edited, p))...)
+		}
+	}
+	return append(facts, previewDiff("headers", formatHeaderLines(e.source.Headers), formatHeaderLines(edited.Headers))...)
 }
 
 // applyPart returns the bytes of a key or value, and describes them in edit.
@@ -183,9 +198,6 @@ func (e *recordEditor) applyPart(in changeInput, p decode.Part, edit *recordEdit
 		if text == part.text && text != "" {
 			edit.warnings = append(edit.warnings, fmt.Sprintf("You have changed the encoding of the %s but not its text, so it gets other bytes than the original.", name))
 		}
-	}
-	if encoding == "schema" {
-		edit.facts = append(edit.facts, previewData(part.label+" as JSON", []byte(text), previewBytes))
 	}
 	if differs := !bytes.Equal(data, stored) || (data == nil) != (stored == nil); differs {
 		edit.parts = append(edit.parts, name)
