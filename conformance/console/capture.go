@@ -19,7 +19,7 @@ import (
 var views = []string{
 	"./", "broker?id=1", "disks", "reassignments", "topics", "topic?name=orders", "topic?name=payments", "topic-configs?name=orders",
 	"partition?topic=payments&partition=0", "groups", "group?id=warehouse-export", "group?id=" + url.QueryEscape(hostileName), "transactions",
-	"transactions?list=partitions", "acls", "users", "quotas", "messages?topic=orders", "messages?topic=payments&isolation=read_committed",
+	"transactions?list=partitions", "acls", "users", "quotas", "messages?topic=orders", "messages?topic=payments&isolation=read_uncommitted",
 	"record?topic=hostile&partition=0&offset=0",
 }
 

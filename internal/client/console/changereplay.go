@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/client/admin/records"
 	"github.com/gregor-kafka/gregor/internal/client/search"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
@@ -19,6 +20,10 @@ func replayErrorHeaders() []changeOption { return changeOptions("keep", "Keep", 
 
 func replayTimestamps() []changeOption {
 	return changeOptions("now", "Now", "original", "Same as the original")
+}
+
+func replayUncommitted() []changeOption {
+	return changeOptions("reject", "Do not copy the record", "copy", "Copy it as a committed record")
 }
 
 // replaySource returns the place of the record that the URL names.
@@ -107,7 +112,24 @@ func replayForm(r *request, in changeInput) (*changeForm, error) {
 		options = append(options, &changeField{Name: "error-headers", Label: "Error headers", Options: replayErrorHeaders(),
 			Hint: plural(int64(n), "header") + " about the failure, the retries and the original record."})
 	}
+	if mark := records.Uncommitted(y.source); mark != "" {
+		form.notes = append(form.notes, fmt.Sprintf("The transaction of this record is %s.", mark))
+		options = append(options, &changeField{Name: "uncommitted", Label: "Not committed", Options: replayUncommitted()})
+	}
 	return form.row(options...), nil
+}
+
+// checkCommitted rejects a record that is not committed, unless the user has chosen to copy it.
+func (y *replay) checkCommitted(in changeInput) (warnings []string, _ error) {
+	mark := records.Uncommitted(y.source)
+	if mark == "" {
+		return nil, nil
+	}
+	choice, err := in.choice("uncommitted", replayUncommitted())
+	if err == nil && choice != "copy" {
+		err = fieldErrorf("uncommitted", "the transaction of %v is %s, but its copy would count as committed: choose to copy it if you want that", y, mark)
+	}
+	return []string{fmt.Sprintf("The transaction of the original is %s, but all consumers will receive the copy.", mark)}, err
 }
 
 func planReplay(r *request, in changeInput, earlier any) (*changePlan, error) {
@@ -118,7 +140,8 @@ func planReplay(r *request, in changeInput, earlier any) (*changePlan, error) {
 	timestamp, badTimestamp := in.choice("timestamp", replayTimestamps())
 	errorHeaders, badErrorHeaders := in.choice("error-headers", replayErrorHeaders())
 	t, badTopic := y.targetTopic(r, in)
-	if err := cmp.Or(badTopic, badTimestamp, badErrorHeaders); err != nil {
+	uncommitted, badSource := y.checkCommitted(in)
+	if err := cmp.Or(badSource, badTopic, badTimestamp, badErrorHeaders); err != nil {
 		return nil, err
 	}
 	editor := r.editorOf(y.source)
@@ -149,7 +172,7 @@ func planReplay(r *request, in changeInput, earlier any) (*changePlan, error) {
 	}
 	plan.Changes[0].New = new(fmt.Sprintf("%s: %s, timestamp %s", summary, *plan.Changes[0].New, when))
 	plan.Facts = slices.Concat(y.originFacts(), edit.facts, plan.Facts)
-	plan.Warnings = slices.Concat(y.partitionWarnings(record), edit.warnings, plan.Warnings)
+	plan.Warnings = slices.Concat(uncommitted, y.partitionWarnings(record), edit.warnings, plan.Warnings)
 	return plan, nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -118,6 +119,29 @@ func TestReplayAndDownloadPreserveRecords(t *testing.T) {
 	})
 }
 
+func TestReplayOfAbortedRecordNeedsAChoice(t *testing.T) {
+	withConsole(t, 1, "", func(f *fixture) {
+		f.createTopic("orders", 1)
+		c, record := f.client(kgo.TransactionalID("t")), kgo.Record{Topic: "orders", Value: []byte("cancelled")}
+		f.must(c.BeginTransaction())
+		f.must(c.ProduceSync(f.Context(), new(record)).FirstErr())
+		f.must(c.EndTransaction(f.Context(), kgo.TryAbort))
+		time.Sleep(time.Second) // virtual, for the marker
+		const target = "replay?topic=orders&partition=0&offset=0"
+		f.changeRejects(target, "uncommitted", "is aborted")
+		f.replays(target, record, "uncommitted", "copy")
+	})
+}
+
+func TestPreviewShowsWhatTheBytesDecodeTo(t *testing.T) {
+	withRegistry(t, func(f *brokerFixture) {
+		f.register("orders-value", schema.Avro, `{"type":"record","name":"Sale","fields":[{"name":"currency","type":"string","default":"EUR"},
+			{"name":"amount","type":{"type":"bytes","logicalType":"decimal","precision":10,"scale":2}}]}`)
+		f.post("produce?topic=orders", changeFields("value", `{"amount":"1200"}`, "value-schema", "orders-value")).
+			shows(`Value as JSON { "currency": "EUR", "amount": 1200.00 }`)
+	})
+}
+
 // A record that fits its topic only if it is compressed can be replayed, whichever of its parts is large.
 func TestReplayOfCompressedRecord(t *testing.T) {
 	withConsole(t, 1, "", func(f *fixture) {
@@ -146,6 +170,7 @@ func TestReplayEditsWithTheRecordsSchema(t *testing.T) {
 			return target
 		}
 		target := edits("\x00\x00\x00\x00\x01\x0e", "7", "8", "\x00\x00\x00\x00\x01\x10") // not with the latest version
+		f.post(target, f.page(target).browserForm("value", `{"id":8}`)).shows(`Changes to the value`, `- "id": 7`, `+ "id": 8`, `Value as JSON { "id": 8 }`)
 		f.changeRejects(target, "value", "does not match the schema with ID 1", "value", `{"id":"x"}`)
 		edits("\x0e", "7", "8", "\x10", schema.ValueHeader, "\x00\x00\x00\x00\x01")
 		edits("\x00\x00\x00\x00\x03{\"n\":  12345678901234567890.10, \"m\":7}", ": 7", ": 8", "\x00\x00\x00\x00\x03{\"n\":12345678901234567890.10,\"m\":8}")

@@ -152,6 +152,9 @@ func (d *download) missed() string {
 	if d.Skipped > 0 {
 		reasons = append(reasons, fmt.Sprintf("%s could not be read (first: %s)", plural(d.Skipped, "offset"), d.firstGap))
 	}
+	if d.Unstable > 0 {
+		reasons = append(reasons, "an open transaction hides the last "+plural(d.Unstable, "offset"))
+	}
 	if d.Failed > 0 {
 		what := "the expression"
 		if d.form.Filter == "" {

@@ -19,11 +19,15 @@ import (
 
 const csvColumns = "topic,partition,offset,timestamp,key,keyFormat,value,valueFormat,headers"
 
-// csvHeader returns the names of csvColumns and of the form's fields.
+// csvHeader returns the names of csvColumns and of the form's fields. A last column has the marks of uncommitted records,
+// if the form asks for those.
 func (f *messageForm) csvHeader() []byte {
 	header := []byte(csvColumns)
 	for _, field := range f.Fields {
 		header = appendCSVCell(append(header, ','), field.Name)
+	}
+	if !f.query.ReadCommitted {
+		header = append(header, ",transaction"...)
 	}
 	return append(header, "\r\n"...)
 }
@@ -47,6 +51,9 @@ func (f *messageForm) appendCSV(ctx context.Context, dst []byte, r *kgo.Record) 
 	for _, field := range f.Fields {
 		text, _, _ := field.Text(r, key, value)
 		dst = appendCSVCell(append(dst, ','), strings.ToValidUTF8(string(text), "\ufffd")) // a header may be binary
+	}
+	if !f.query.ReadCommitted {
+		dst = append(append(dst, ','), records.Uncommitted(r)...)
 	}
 	return append(dst, "\r\n"...)
 }

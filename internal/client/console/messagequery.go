@@ -56,7 +56,7 @@ func (r *request) messageForm() (*messageForm, error) {
 	f.query = search.Query{
 		Topic: name, Partitions: f.partitions(), From: f.position("from", f.From), To: f.position("to", f.To),
 		Oldest:        f.choice("order", f.Order, "newest", "oldest"),
-		ReadCommitted: f.choice("isolation", f.Isolation, "read_uncommitted", "read_committed"),
+		ReadCommitted: !f.choice("isolation", f.Isolation, "read_committed", "read_uncommitted"),
 		AssumeOrdered: f.choice("timestamps", f.Timestamps, "unordered", "ordered"),
 		ResultBytes:   r.console.resultBytes,
 	}
@@ -136,7 +136,7 @@ func (f *messageForm) Filtered() bool { return f.Substring != "" || f.Filter != 
 
 // HasOptions reports whether an input other than the substring and the expression is set.
 func (f *messageForm) HasOptions() bool {
-	return f.Partition+f.From+f.To+f.Columns != "" || f.query.Oldest || f.query.ReadCommitted || f.formatPairs() != nil
+	return f.Partition+f.From+f.To+f.Columns != "" || f.query.Oldest || !f.query.ReadCommitted || f.formatPairs() != nil
 }
 
 // url returns the URL of a page for the same records, with further pairs of name and value.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregor-kafka/gregor/internal/client/admin/records"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
 	"github.com/gregor-kafka/gregor/internal/client/search"
 )
@@ -39,6 +40,7 @@ type shownRecord struct {
 	Headers     []shownHeader
 	MoreHeaders int
 	Cause       string // see failureCause
+	Uncommitted string // see records.Uncommitted
 }
 
 func (f *messageForm) show(ctx context.Context, r *kgo.Record, limits recordLimits) *shownRecord {
@@ -46,7 +48,7 @@ func (f *messageForm) show(ctx context.Context, r *kgo.Record, limits recordLimi
 	s := &shownRecord{
 		Partition: r.Partition, Offset: r.Offset, Time: unknown, URL: f.recordURL(r.Partition, r.Offset), Size: len(r.Key) + len(r.Value),
 		Key: showValue(key, r.Key, limits.key), Cause: previewText(failureCause(r.Headers), 4*limits.headerLine),
-		Cells: f.showCells(r, key, value), MoreHeaders: max(0, len(r.Headers)-limits.headers),
+		Cells: f.showCells(r, key, value), MoreHeaders: max(0, len(r.Headers)-limits.headers), Uncommitted: records.Uncommitted(r),
 	}
 	if r.Timestamp.UnixMilli() != -1 { // Kafka's value for no timestamp
 		s.Time = r.Timestamp.UTC().Format(recordTimeLayout)

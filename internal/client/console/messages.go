@@ -115,7 +115,8 @@ func messagesPage(r *request) (*page, error) {
 	if r.param("cursor") != "" {
 		v.Start = r.urlWith("cursor", "")
 	}
-	v.Unused = v.State.Complete() && v.State.Scanned == 0 && f.Partition+f.From+f.To+v.Start == "" && !f.query.ReadCommitted
+	mayHide := f.query.ReadCommitted && v.State.OffsetsTotal > 0 // the form can then ask for the other records
+	v.Unused = v.State.Complete() && v.State.Scanned == 0 && f.Partition+f.From+f.To+v.Start == "" && !mayHide
 	if room := limit - int64(len(v.Rows)); budget != searchBudget && room > 0 && !v.State.Finished && !v.State.Stuck() {
 		v.Events = r.urlWith("format", formatEvents, "cursor", "", "resume", joinCursor(v.State.Cursor(), &room))
 	}

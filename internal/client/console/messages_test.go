@@ -125,7 +125,7 @@ func TestMessagesBrowse(t *testing.T) {
 		f.get("messages?topic=missing").hasStatus(http.StatusNotFound)
 		for query, want := range map[string]string{
 			"partition=x": `invalid partition "x"`, "partition=7": "partition 7", "from=soon": `invalid position "soon"`, "from=9&to=3": "is before its start",
-			"order=up": "want newest or oldest", "isolation=x": "want read_uncommitted or read_committed", "key-format=x": `"x"`, "limit=501": "from 1 to 500",
+			"order=up": "want newest or oldest", "isolation=x": "want read_committed or read_uncommitted", "key-format=x": `"x"`, "limit=501": "from 1 to 500",
 			"cursor=1.2": "invalid cursor", "cursor=0.0.0.0.0.AAAA": "start a new search",
 		} {
 			if r := f.get("messages?topic=orders&" + query).shows(want); r.status != http.StatusBadRequest && r.status != http.StatusNotFound {
@@ -147,8 +147,20 @@ func TestMessagesReadCommitted(t *testing.T) {
 			}
 		}
 		time.Sleep(time.Second)
-		f.page("messages?topic=orders").shows("0@0 committed", "0@2 aborted", "0@4 pending")
-		f.page("messages?topic=orders&isolation=read_committed").shows("0@0 committed", "An open transaction hides the last 1 offset").hides("aborted", "pending")
+		const all, hidden = "topic=orders&isolation=read_uncommitted", "open transaction hides the last 1 offset"
+		f.page("messages?"+all).shows("0@0 committed null", "0@2 aborted aborted", "0@4 pending unresolved", "Complete")
+		f.page("messages?topic=orders").shows("0@0 committed", hidden, "Not complete").hides("0@2", "0@4")
+		f.page("record?topic=orders&partition=0&offset=2").shows("The transaction of this record is aborted")
+		f.page("record?topic=orders&partition=0&offset=0").hides("The transaction of this record")
+		for target, want := range map[string]string{
+			"download?topic=orders":      `^\{[^\n]*"offset":0,"timestamp"[^\n]*\n\{"incomplete":true,"error":"an ` + hidden + `"\}\n$`,
+			"download?" + all:            `(?s)"offset":4,"transaction":"unresolved".*"offset":2,"transaction":"aborted".*"offset":0,"timestamp"`,
+			"download?format=csv&" + all: `^topic,.*,transaction\r\n.*,unresolved\r\n.*,aborted\r\n.*,\r\n$`,
+		} {
+			if got := f.get(target).body; !regexp.MustCompile(want).MatchString(got) {
+				f.Errorf("%s: got %q, want %s", target, got, want)
+			}
+		}
 
 		// The markers leave offsets without a record.
 		const at = "record?topic=orders&partition=0&offset="

@@ -64,8 +64,11 @@ func (s *searchState) add(p search.Progress) {
 	s.OffsetsDone, s.OffsetsTotal = p.OffsetsDone, p.OffsetsTotal
 }
 
-// Complete reports whether the search has read and evaluated every record of its range.
-func (s *searchState) Complete() bool { return s.Finished && s.Skipped == 0 && s.Failed == 0 }
+// Complete reports whether the search has read and evaluated every record of its range. The offsets that an open
+// transaction hides may have committed records.
+func (s *searchState) Complete() bool {
+	return s.Finished && s.Skipped == 0 && s.Failed == 0 && s.Unstable == 0
+}
 
 // Warning says why records of this page, including those that did not match, may have been decoded wrongly.
 func (s *searchState) Warning() string { return s.decoder.Warning() }
@@ -112,6 +115,9 @@ func (s *searchState) report(last *search.Result) searchReport {
 	stopped := s.Stopped
 	if stopped == "" && s.Failed > 0 {
 		stopped = "failures"
+	}
+	if stopped == "" && s.Unstable > 0 {
+		stopped = "transaction"
 	}
 	return searchReport{s.Complete(), stopped, s.Cursor(), s.Scanned, s.Matched, s.Failed, last.FirstFailure, s.Warning(),
 		s.OffsetsDone, s.OffsetsTotal, s.Skipped, s.Unstable, append([]search.Gap{}, last.Gaps...), last.Warning}

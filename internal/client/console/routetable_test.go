@@ -64,7 +64,7 @@ func routeProbes() map[string][]routeProbe {
 			{query: "topic=orders&q=value", markers: "key value", formats: "json events"},
 			{query: "topic=__consumer_offsets", markers: "group"},
 		},
-		"tail":     {{query: "topic=orders", markers: "value", formats: "events"}},
+		"tail":     {{query: "topic=orders&isolation=read_uncommitted", markers: "value", formats: "events"}}, // a transaction is open
 		"download": {{query: "topic=orders", markers: "key value header", formats: "jsonl csv"}},
 		"record":   {{query: record, markers: "key value header"}, {query: record + "&raw=value", markers: "value", formats: "html"}},
 

@@ -35,6 +35,7 @@ type tailView struct {
 type tailState struct {
 	Matched, Dropped, Failed int64
 	Lag                      int64 // in offsets
+	Hidden                   int64 // see search.Progress
 	Unavailable              searchProblems
 	Warning                  string // of the decoder
 }
@@ -167,7 +168,7 @@ func (r *request) streamTail(f *messageForm) (err error) {
 			update.Problems = problemsOf(search.Progress{Gaps: gaps, FirstFailure: p.FirstFailure}, state.Failed > 0)
 			state = tailState{Matched: before.Matched + p.Matched, Dropped: state.Dropped + update.Dropped, Failed: before.Failed + p.Failed, Lag: p.OffsetsTotal - p.OffsetsDone}
 			_, state.Unavailable = splitGaps(p.Gaps)
-			state.Warning = f.decoder.Warning()
+			state.Warning, state.Hidden = f.decoder.Warning(), p.Hidden
 			err := s.advance(joinCursor(p.Cursor, state.counts()...), "tail",
 				pendingPatch{patch{Target: "records", Mode: "prepend", Keep: tailRows}, "update", update},
 				pendingPatch{patch{Target: "problems", Mode: "prepend", Keep: 2 * maxShownGaps}, "message-problems", update.Problems},

@@ -18,6 +18,11 @@
 // more than those of the range, and rarely match. Unless they are few, a search therefore returns the other offsets
 // first, stops with StoppedOrder, and reads the late offsets of all partitions in a second pass, in the same order.
 //
+// # Transactions
+//
+// Without Query.ReadCommitted, the transactional records of a result are fetched a second time, in order to mark those
+// that are not committed. These fetches do not count against the budget.
+//
 // # Resources
 //
 // A search or a tail has its own connections, reads from one broker at a time, and evaluates the filter on the

@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/records"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // fetchWait is how long a broker may wait if it has no data for offsets that exist, as during a read from tiered storage.
@@ -95,6 +97,7 @@ func (r *reader) accept(ctx context.Context, p *partition, f *kmsg.FetchResponse
 	p.log = span{max(p.log.start, f.LogStartOffset), f.HighWatermark}
 	if r.q.ReadCommitted && f.LastStableOffset >= 0 {
 		p.log.end = f.LastStableOffset
+		p.hidden = f.HighWatermark - f.LastStableOffset
 	}
 	switch _, err := record.First(f.RecordBatches); {
 	case !errors.Is(err, record.ErrShort):
@@ -148,6 +151,24 @@ func (r *reader) skipEmpty(ctx context.Context, p *partition) error {
 		w.emptyEnd = p.log.end
 	}
 	return err
+}
+
+// markUncommitted marks the records that read_committed consumers do not receive.
+func (r *reader) markUncommitted(ctx context.Context, list []*kgo.Record) {
+	if r.q.ReadCommitted {
+		return
+	}
+	records.MarkUncommitted(list, func(id topic.Partition, offset int64, maxBytes int32) *kmsg.FetchResponseTopicPartition {
+		p, request := r.partition(id.Partition), r.fetchRequest(int(maxBytes), fetchWait)
+		request.IsolationLevel, request.MinBytes = 1, 0 // the broker must not wait for the last stable offset to advance
+		addPartition(request, p, offset, int(maxBytes))
+		response, _ := r.send(ctx, p.leader, request)
+		fetched, ok := response.(*kmsg.FetchResponse)
+		if !ok || len(fetched.Topics) != 1 || len(fetched.Topics[0].Partitions) != 1 {
+			return nil
+		}
+		return &fetched.Topics[0].Partitions[0]
+	})
 }
 
 // probeTimeMax limits the search for intact records within a long corrupt range.

@@ -12,7 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
-// Get returns the record at an offset, even if its transaction is open or aborted. If there is no such record, the error
+// Get returns the record at an offset, with a mark if it is not committed. If there is no such record, the error
 // matches ErrNoRecord and says why.
 func Get(ctx context.Context, brokers admin.Brokers, p topic.Partition, offset int64) (*kgo.Record, error) {
 	if offset < 0 || offset == math.MaxInt64 {
@@ -31,6 +31,7 @@ func Get(ctx context.Context, brokers admin.Brokers, p topic.Partition, offset i
 	reason := "compaction has removed it, or it is a transaction marker"
 	switch log := r.parts[0].log; {
 	case len(result.Records) > 0:
+		r.markUncommitted(ctx, result.Records)
 		return result.Records[0], nil
 	case result.Stopped == StoppedUnavailable:
 		return nil, fmt.Errorf("%v: %w", p, &admin.BrokerError{Code: kerr.LeaderNotAvailable, Message: result.Gaps[0].Detail})

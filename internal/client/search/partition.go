@@ -47,6 +47,7 @@ type partition struct {
 	leader   int32
 	log      span  // the log start offset, and the end for the isolation level, as last seen
 	unstable int64 // see Result.Unstable
+	hidden   int64 // see Progress.Hidden
 
 	// The sizes of the next fetch.
 	size       int     // the bytes to aim for

@@ -52,7 +52,7 @@ type Query struct {
 	SkipOffline bool
 
 	Oldest        bool // oldest first instead of newest first
-	ReadCommitted bool
+	ReadCommitted bool // without it, records that are not committed have a mark; see records.Uncommitted
 	Filter        *filter.Filter
 	Limit         int // the most records to return; 0 for DefaultLimit
 	ResultBytes   int // lowers ResultBytesMax, unless it is 0
@@ -86,6 +86,7 @@ type Progress struct {
 	Gaps         []Gap  `json:"-"`
 	FirstFailure string `json:"-"` // the error of one of the Failed records, with its partition and offset
 	Failing      int    `json:"-"` // partitions of a tail whose last request has failed, also before they are unavailable
+	Hidden       int64  `json:"-"` // offsets of a tail that are past the last stable offset, with ReadCommitted
 }
 
 // A Result is one page of a search.

@@ -35,6 +35,7 @@ func Run(ctx context.Context, brokers admin.Brokers, q Query, progress func(Prog
 	if result.Warning, err = r.checkPositions(); err != nil {
 		return nil, err
 	}
+	r.markUncommitted(ctx, result.Records)
 	return result, nil
 }
 

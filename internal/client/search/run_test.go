@@ -15,6 +15,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/gregortest"
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/client/admin/records"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -106,7 +107,13 @@ func TestTransactions(t *testing.T) {
 				f.must(f.producer.EndTransaction(f.Context(), value == "committed"))
 			}
 		}
-		f.want(f.run(Query{}), "open committed aborted plain", "")
+		all := f.run(Query{})
+		f.want(all, "open committed aborted plain", "")
+		for i, want := range []string{records.Unresolved, "", records.Aborted, ""} {
+			if got := records.Uncommitted(all.Records[i]); got != want {
+				f.Errorf("record %s has the mark %q, want %q", all.Records[i].Value, got, want)
+			}
+		}
 		result := f.run(Query{ReadCommitted: true})
 		f.want(result, "committed plain", "")
 		if result.Unstable != 1 {

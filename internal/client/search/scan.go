@@ -2,15 +2,14 @@ package search
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/client/admin/records"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
 
@@ -20,7 +19,7 @@ const decompressedMax = record.DefaultMaxDecompressed
 // scan runs the filter on the batches of a fetch response that belong to the partition's window. It decodes the records
 // in place and copies only the matches.
 func (r *reader) scan(ctx context.Context, p *partition, f *kmsg.FetchResponseTopicPartition) {
-	w, aborted := p.window, newAbortedSet(f.AbortedTransactions)
+	w, aborted := p.window, records.NewAbortedSet(f.AbortedTransactions)
 	w.emptyEnd = 0
 	var seen span // the offsets of the batches
 	size, largest, from := 0, 0, w.at
@@ -52,7 +51,7 @@ func (r *reader) scan(ctx context.Context, p *partition, f *kmsg.FetchResponseTo
 		}
 		seen.end, size, largest = batch.NextOffset(), size+batch.Size(), max(largest, batch.Size())
 		w.batches++
-		if hidden := aborted.contains(batch) || batch.IsControl(); !hidden && !r.scanBatch(ctx, p, batch) {
+		if hidden := aborted.Contains(batch) || batch.IsControl(); !hidden && !r.scanBatch(ctx, p, batch) {
 			break
 		}
 		if w.at = max(w.at, min(batch.NextOffset(), w.end)); w.at == w.end {
@@ -144,34 +143,4 @@ func detach(r *kgo.Record) (*kgo.Record, int) {
 		size += headerOverhead + len(h.Key) + len(h.Value)
 	}
 	return &c, size
-}
-
-// An abortedSet finds the aborted batches of one read_committed fetch response, as Kafka's CompletedFetch does.
-type abortedSet struct {
-	later     []kmsg.FetchResponseTopicPartitionAbortedTransaction // by first offset
-	producers map[int64]bool                                       // whose current transaction is aborted
-}
-
-func newAbortedSet(list []kmsg.FetchResponseTopicPartitionAbortedTransaction) abortedSet {
-	if len(list) == 0 {
-		return abortedSet{}
-	}
-	slices.SortFunc(list, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
-		return cmp.Compare(a.FirstOffset, b.FirstOffset)
-	})
-	return abortedSet{list, map[int64]bool{}}
-}
-
-// contains reports whether a batch belongs to an aborted transaction. The caller must pass all batches in order.
-func (a *abortedSet) contains(batch record.Batch) bool {
-	if a.producers == nil || !batch.IsTransactional() {
-		return false
-	}
-	for ; len(a.later) > 0 && a.later[0].FirstOffset <= batch.LastOffset(); a.later = a.later[1:] {
-		a.producers[a.later[0].ProducerID] = true
-	}
-	if kind, ok := batch.ControlType(); ok && kind == record.ControlAbort {
-		delete(a.producers, batch.ProducerID())
-	}
-	return a.producers[batch.ProducerID()]
 }

@@ -72,7 +72,7 @@ func (t *tail) run(ctx context.Context) error {
 			}
 		}
 		if time.Since(t.delivered) >= heartbeatInterval {
-			if err := t.flush(); err != nil {
+			if err := t.flush(ctx); err != nil {
 				return err
 			}
 		}
@@ -133,7 +133,7 @@ func (t *tail) poll(ctx context.Context, group []*partition) error {
 	if err != nil || len(t.found) == 0 {
 		return err
 	}
-	return t.flush()
+	return t.flush(ctx)
 }
 
 func (t *tail) lag() (offsets int64) {
@@ -146,17 +146,19 @@ func (t *tail) lag() (offsets int64) {
 }
 
 // flush calls deliver.
-func (t *tail) flush() error {
+func (t *tail) flush(ctx context.Context) error {
 	slices.SortStableFunc(t.found, func(a, b match) int { return cmp.Compare(a.rank, b.rank) })
 	var records []*kgo.Record
 	for _, m := range t.found {
 		records = append(records, m.record)
 	}
+	t.markUncommitted(ctx, records)
 	t.found, t.matched = nil, t.matched+int64(len(records))
 	progress := Progress{Bytes: t.bytes, Matched: t.matched, OffsetsDone: t.done, OffsetsTotal: t.done + t.lag(), Cursor: t.cursor(0)}
 	for _, p := range t.parts {
 		progress.Scanned += p.scanned
 		progress.Failed += p.failed
+		progress.Hidden += p.hidden
 		progress.FirstFailure = cmp.Or(progress.FirstFailure, p.failureText())
 		progress.Gaps, p.gaps = append(progress.Gaps, p.passedGaps(true)...), nil
 		if p.attempts > 0 {
