@@ -49,13 +49,16 @@ type headerFamily struct {
 	others []string // the prefixes of the other headers
 }
 
-// headerFamilies returns the families of Spring Kafka, its retry topics, Spring Cloud Stream and Kafka Connect.
+// headerFamilies returns the families of Spring Kafka, its retry topics, Spring Cloud Stream, Kafka Connect, Kafka Streams
+// and share groups.
 func headerFamilies() []headerFamily {
 	return []headerFamily{
 		{"kafka_dlt-original-", []string{"kafka_dlt-"}},
 		{"kafka_original-", []string{"kafka_original-", "kafka_exception-", "kafka_key-exception-", "retry_topic-"}},
 		{"x-original-", []string{"x-original-timestamp", "x-exception-"}}, // applications have headers such as x-original-url
 		{"__connect.errors.", []string{"__connect.errors."}},
+		{"__streams.errors.", []string{"__streams.errors."}},
+		{"__dlq.errors.", []string{"__dlq.errors."}},
 	}
 }
 

@@ -38,12 +38,18 @@ func TestDeadLetters(t *testing.T) {
 		}
 		f.page(f.recordWith("v", "__connect.errors.topic", "orders", "__connect.errors.partition", "1", "__connect.errors.offset", "7",
 			"__connect.errors.exception.stacktrace", "a.Only: <b>\r\n\tat a.B", "x-original-offset", "1234")).shows("Cause a.Only: <b> The headers name orders-1@7", "x-original-offset 1234")
+		f.createTopic("orders", 2)
+		for _, prefix := range []string{"__streams.errors.", "__dlq.errors."} {
+			page := f.recordWith("v", prefix+"topic", "orders", prefix+"partition", "1", prefix+"offset", "7")
+			f.page(page).shows("The headers name orders-1@7")
+			f.post("replay"+strings.TrimPrefix(page, "record"), changeFields("error-headers", "remove")).shows("orders-1", "without 3 error headers")
+		}
 		f.page(f.recordWith("v", "x-original-topic", "a b", "x-original-partition", "1", "x-original-offset", "1")).hides("original record", "Cause")
 
 		const field = `headers["kafka_dlt-original-offset"]`
 		for _, query := range []url.Values{{"q": {"offset=12345"}}, {"filter": {field + " == 12345"}}, {"filter": {field + " + 1 > 12345"}}, {"filter": {field + ` endsWith "09"`}}} {
 			query.Set("columns", field)
-			f.page("messages?topic=dlt&"+query.Encode()).shows("1 match in 3 records", "null 12345 v", "Shortened here. Open the record a.Inner: root")
+			f.page("messages?topic=dlt&"+query.Encode()).shows("1 match in 5 records", "null 12345 v", "Shortened here. Open the record a.Inner: root")
 		}
 	})
 }
