@@ -28,6 +28,9 @@ a prefix, and * alone matches every name. The brokers must set authorizer.class.
   gregor acls add alice read 'group:billing-*' --host 10.0.0.0/8
   gregor acls add '*' all topic:salaries --deny`,
 	}, show(render.AddedACLs, forEach(o.bindings, func(c *call, b acl.Binding) (admin.ACL, error) {
+		if err := admin.CheckNewACL(b); err != nil {
+			return admin.ACL{}, usageError{err}
+		}
 		return admin.ACL{Binding: b}, c.client.AddACL(c.ctx, b)
 	})))
 	addChangeFlags(addACLsRemove(f, &o))

@@ -146,6 +146,9 @@ type QuotaPlan struct {
 // PlanQuotas validates setting and removing limits. It fails if the entity lacks a key that is to be removed. A broker would
 // accept such a request, which would hide a typing mistake.
 func (c *Client) PlanQuotas(ctx context.Context, entity QuotaEntity, set []QuotaValue, remove []string) (*QuotaPlan, error) {
+	if err := entity.checkNew(); err != nil && len(set) > 0 {
+		return nil, err
+	}
 	current, err := c.describeQuotas(ctx, entity, true)
 	absent := (*string)(nil)
 	if unauthorized(err) && len(remove) == 0 { // setting needs only AlterConfigs

@@ -19,7 +19,7 @@ func (c *Client) PreviewAddACLs(ctx context.Context, bindings []acl.Binding) (li
 		return nil, err
 	}
 	for _, b := range bindings {
-		if err := b.Check(); err != nil {
+		if err := CheckNewACL(b); err != nil {
 			return nil, err
 		}
 		change := Change{Resource: "ACL", New: new(b.String())}

@@ -38,7 +38,10 @@ func TestChangeACLs(t *testing.T) {
 		f.changeRejects("add-acl", "operation", "want one of All", "principal", "a", "resourceName", "a", "operation", "Any")
 		f.changeRejects("add-acl", "host", "would match no client", "principal", "a", "resourceName", "a", "operation", "Read", "host", "example.com")
 		f.changeRejects("remove-acl", "patternType", "want Literal or Prefixed", "principal", "a", "resourceName", "a", "operation", "Read", "patternType", "Match")
-		f.post("add-acl", changeFields("principal", "a", "resourceName", "a*", "operation", "Read")).shows("not a wildcard").hides("gregor acls add")
+		f.changeRejects("add-acl", "", "ends with a space", "principal", "bob ", "resourceName", "a", "operation", "Read")
+		f.changeRejects("add-acl", "", "one for each topic", "principal", "bob", "resourceName", "orders,payroll", "operation", "Read")
+		f.changeRejects("set-quota", "", "includes the principal's type", "user", "User:bob", "producer_byte_rate", "1MB")
+		f.post("add-acl", changeFields("principal", "a", "resourceType", "Group", "resourceName", "a*", "operation", "Read")).shows("not a wildcard").hides("gregor acls add")
 
 		// The link to remove an ACL fills the form, which posts the exact names.
 		const name = " <b>\n\u202e\\n"

@@ -202,6 +202,9 @@ func (p *planner) acls(ctx context.Context) error {
 		}
 		var creation *Change
 		if !exists[a.Binding] {
+			if err := admin.CheckNewACL(a.Binding); err != nil {
+				p.add(a.line, err)
+			}
 			creation = &Change{Action: Create, Kind: ACLs, Name: a.Binding.String()}
 			added, changes = append(added, a.Binding), append(changes, creation)
 			if !acl.CanMatch(a.Host) {
