@@ -18,7 +18,7 @@ import (
 
 // ResetOptions select the new offsets of a group. To takes precedence over Offsets, and Offsets over Shift.
 type ResetOptions struct {
-	Topics  []string // each TOPIC or TOPIC:0,1,2; empty means every partition of the group
+	Topics  []string // each TOPIC or TOPIC:0,1,2; empty means every partition of the group's topics
 	To      *Position
 	Offsets kadm.Offsets // explicit offsets, which also select the partitions
 	Shift   int64        // added to each committed offset
@@ -137,6 +137,11 @@ func (c *Client) PlanReset(ctx context.Context, id string, o ResetOptions) (*Res
 	if in == nil {
 		g.Partitions = slices.DeleteFunc(g.Partitions, func(p *GroupPartition) bool { return g.Topology.topic(p.Topic).Role == repartitionRole })
 	}
+	if in == nil && o.To != nil { // a partition without an offset would otherwise start at auto.offset.reset
+		if err := c.loadWholeTopics(ctx, g); err != nil {
+			return nil, err
+		}
+	}
 	if len(g.Partitions) == 0 {
 		return nil, fmt.Errorf("group %q has no committed offsets: name the topics to reset", id)
 	}
@@ -151,6 +156,20 @@ func (c *Client) PlanReset(ctx context.Context, id string, o ResetOptions) (*Res
 	}
 	plan.topicIDs = s.topicIDs
 	return plan, nil
+}
+
+// loadWholeTopics extends the partitions of a group to all partitions of their topics.
+func (c *Client) loadWholeTopics(ctx context.Context, g *Group) error {
+	var names []string
+	for _, p := range g.Partitions {
+		names = append(names, p.Topic)
+	}
+	whole, err := c.partitionsOf(ctx, slices.Compact(names))
+	if err != nil || len(names) == 0 {
+		return err
+	}
+	g.Partitions = nil
+	return c.loadOffsets(ctx, g, true, whole)
 }
 
 // checkExisting returns an error for the first offset whose partition does not exist.

@@ -33,8 +33,8 @@ func resetOffsetsForm(r *request, _ changeInput) (*changeForm, error) {
 	form := &changeForm{Intro: "Stop the consumers of the partitions first. New offsets are limited to the range of each log."}
 	return form.row(&changeField{Name: "to", Label: "Reset to", Options: resetTargets()},
 		&changeField{Name: "value", Label: "Time, offset or number", Time: true, Hint: "A time (2026-11-30 08:00) or an age (90m); an offset; or a shift (-100)."}).
-		row(&changeField{Name: "topics", Label: "Topics and partitions", Placeholder: "All partitions of the group",
-			Hint: "Separated by spaces, as in: orders refunds:0,2"}), nil
+		row(&changeField{Name: "topics", Label: "Topics and partitions", Placeholder: "All partitions of the group's topics",
+			Hint: "Separated by spaces, as in: orders refunds:0,2 payments-1"}), nil
 }
 
 // enteredReset returns the options of the form without the topics, and the flag that stands for them.
@@ -72,6 +72,22 @@ func enteredReset(in changeInput) (o admin.ResetOptions, flag string, _ error) {
 	return o, "--to=" + value, blameField("value", err)
 }
 
+// asSelection turns the name of a partition, as the pages show it, into a selection such as orders:1. A topic with that name
+// takes precedence.
+func (r *request) asSelection(name string) string {
+	dash := strings.LastIndexByte(name, '-')
+	if _, err := strconv.ParseUint(name[dash+1:], 10, 31); err != nil || dash <= 0 {
+		return name
+	}
+	if _, err := r.client.OutlineTopic(r.ctx, name); !admin.NotFound(err) && !admin.Denied(err) {
+		return name
+	}
+	if _, err := r.client.OutlineTopic(r.ctx, name[:dash]); err != nil {
+		return name
+	}
+	return name[:dash] + ":" + name[dash+1:]
+}
+
 func planResetOffsets(r *request, in changeInput, earlier any) (*changePlan, error) {
 	id, err := changeTarget(r, "id")
 	if err != nil {
@@ -83,6 +99,9 @@ func planResetOffsets(r *request, in changeInput, earlier any) (*changePlan, err
 	}
 	if o.Topics = strings.Fields(strings.ReplaceAll(in.text("topics"), ", ", ",")); len(o.Topics) > changeLinesMax {
 		return nil, fieldErrorf("topics", "more than %d topics", changeLinesMax)
+	}
+	for i, name := range o.Topics {
+		o.Topics[i] = r.asSelection(name)
 	}
 	selected, err := admin.ParseSelections(o.Topics)
 	var names []string

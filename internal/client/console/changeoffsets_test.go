@@ -72,6 +72,11 @@ func TestChangeResetOffsets(t *testing.T) {
 		f.changeRejects(target, "topics", "want a topic", "topics", "orders:x")
 		f.changeRejects("reset-offsets?id=missing", "", "no such group", "to", "latest")
 
+		// A partition may be named as on the pages. A reset of all partitions includes those without an offset.
+		f.applyChange("reset-offsets?id=part", changeFields("to", "earliest", "topics", "orders-1")).shows("Reset 1 offset")
+		f.applyChange("reset-offsets?id=part", changeFields("to", "offset", "value", "5")).shows("Reset 2 offsets")
+		committed("part", 5, 5)
+
 		id := strings.NewReplacer("\xff", "", "\x00", "").Replace(changeHostile)
 		r := f.applyChange(urlOf("reset-offsets", "id", id), changeFields("to", "latest", "topics", "orders")).hasStatus(http.StatusOK)
 		committed(id, 11, 10)
