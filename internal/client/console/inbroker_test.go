@@ -188,6 +188,8 @@ func TestSignInWithKafkaCredentials(t *testing.T) {
 		isAlice(f.trySignIn("alice", "pw-alice", "next", "topics").redirectsTo("topics"))
 		isAlice(f.trySignIn(token.ID, token.HMAC, "kind", byDelegationToken))
 		byToken := f.cookie
+		f.trySignIn("alice", "scrambled", "method", "PLAIN").hasStatus(http.StatusUnauthorized)
+		isAlice(f.trySignIn("alice", "scrambled"))
 		isAlice(f.trySignIn("alice", "scrambled", "method", "SCRAM-SHA-512"))
 
 		// A session ends as soon as its credential is removed, and only then.

@@ -95,10 +95,7 @@ func postSignIn(r *request) (*page, error) {
 		show()
 		return r.signInPage(nil), nil
 	}
-	who, err := r.claimedIdentity()
-	if err == nil {
-		err = r.startSession(who)
-	}
+	who, err := r.startPostedSession()
 	if admin.Unauthenticated(err) {
 		r.console.options.Logger.Info("console sign-in failed: authentication failed", "client", r.http.RemoteAddr) // the name may be a mistyped password
 		err = errorf(http.StatusUnauthorized, "the broker rejected these credentials")
@@ -110,15 +107,24 @@ func postSignIn(r *request) (*page, error) {
 	return r.afterSignIn(who.user)
 }
 
-// claimedIdentity reads the posted credentials. It ignores the query, because URLs end up in logs.
-func (r *request) claimedIdentity() (identity, error) {
-	choices, form := r.signInChoices(), r.http.PostForm
+// startPostedSession starts a session with the posted credentials. It ignores the query, because URLs end up in logs. Unless
+// the form names a method, it tries each one, because a user need not know for which mechanism a password was set.
+func (r *request) startPostedSession() (who identity, err error) {
+	form := r.http.PostForm
 	kind, name := cmp.Or(form.Get("kind"), byPassword), form.Get("method")
-	i := slices.IndexFunc(choices.Methods, func(m method) bool { return m.Kind == kind && (name == "" || m.Name == name) })
-	if i < 0 {
-		return identity{}, errorf(http.StatusForbidden, "this way to sign in is not available")
+	err = errorf(http.StatusForbidden, "this way to sign in is not available")
+	for _, m := range r.signInChoices().Methods {
+		if m.Kind != kind || name != "" && m.Name != name {
+			continue
+		}
+		if who, err = m.identity(r.console.options.Node, form.Get("user"), form.Get("password")); err == nil {
+			err = r.startSession(who)
+		}
+		if !admin.Unauthenticated(err) {
+			break
+		}
 	}
-	return choices.Methods[i].identity(r.console.options.Node, form.Get("user"), form.Get("password"))
+	return who, err
 }
 
 func (r *request) afterSignIn(user string) (*page, error) {
