@@ -154,12 +154,16 @@ func (a *changeAction) post(r *request) (*page, error) {
 	switch {
 	case stored != nil && editing:
 		return a.formPage(r, stored.input, nil)
-	case stored != nil:
+	case stored != nil && !stored.expired():
 		return a.confirm(r, stored)
 	case !editing:
 		a.audit(r, nil, auditExpired, nil)
 	}
-	return a.formPage(r, changeInputOf(r), errorf(http.StatusConflict, "the preview has expired, so this request changed nothing: preview the change again"))
+	if stored != nil {
+		return a.formPage(r, stored.input, errorf(http.StatusConflict, "the preview has expired, so this request changed nothing: preview the change again"))
+	}
+	return a.formPage(r, changeInputOf(r), errorf(http.StatusConflict,
+		"the preview has expired, so this request changed nothing. The form no longer has your input: enter the change again"))
 }
 
 // prepare plans a change with a client of its own. The plan can be applied until the caller calls release.

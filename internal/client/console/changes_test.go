@@ -321,13 +321,15 @@ func TestChangeAppliesOnce(t *testing.T) {
 		for range storedPreviewsMax {
 			f.previewChange(target, form)
 		}
-		f.confirmChange(target, digest).hasStatus(http.StatusConflict).shows("the preview has expired")
+		f.confirmChange(target, digest).hasStatus(http.StatusConflict).shows("the preview has expired", "enter the change again")
 		large := changeFields("value", strings.Repeat("x", storedPreviewsBytes/2))
 		digest = f.previewChange(target, large)
 		newest := f.previewChange(target, large)
 		f.confirmChange(target, digest).hasStatus(http.StatusConflict)
 		time.Sleep(storedPreviewAge + time.Second)
-		f.confirmChange(target, newest).hasStatus(http.StatusConflict)
+		if again := f.confirmChange(target, newest).hasStatus(http.StatusConflict).shows("preview the change again"); !strings.Contains(again.body, large.Get("value")) {
+			f.Error("the form of an expired preview has lost its input")
+		}
 
 		digest = f.previewChange(target, form)
 		f.cookie = f.get(f.link()).cookie() // another session

@@ -55,7 +55,7 @@ func (s *storedPreviews) add(url string, in changeInput, plan *changePlan) strin
 	first, size := len(s.mu.list)-1, p.size
 	for ; first > 0 && len(s.mu.list)-first < storedPreviewsMax; first-- {
 		older := s.mu.list[first-1]
-		if size += older.size; size > storedPreviewsBytes || older.expired() {
+		if size += older.size; size > storedPreviewsBytes {
 			break
 		}
 	}
@@ -63,12 +63,12 @@ func (s *storedPreviews) add(url string, in changeInput, plan *changePlan) strin
 	return p.digest
 }
 
-// find returns the preview with a digest that was shown at a URL, or nil.
+// find returns the preview with a digest that was shown at a URL, or nil. An expired one stays, so that its input is not lost.
 func (s *storedPreviews) find(digest, url string) *storedPreview {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range s.mu.list {
-		if p.digest == digest && p.url == url && !p.expired() {
+		if p.digest == digest && p.url == url {
 			return p
 		}
 	}
