@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -156,6 +157,10 @@ func (c clientSource) TrackedTransactions(ctx context.Context, _ []int64) (map[i
 // hanging returns the hanging transactions in the given partitions. If it cannot check some transactions, it returns an
 // error together with the others.
 func (c *Client) hanging(ctx context.Context, in kadm.TopicsSet) ([]HangingTransaction, error) {
+	// A mirror's copy has the open transactions of its source, whose coordinators complete them.
+	copies, _ := c.mirroredTopics(ctx) // fails on Apache Kafka, which has no copies
+	in = maps.Clone(in)
+	maps.DeleteFunc(in, func(name string, _ map[int32]struct{}) bool { return copies[name] != "" })
 	result, err := SearchHanging(ctx, clientSource{c}, in)
 	if unchecked := result.Unchecked; len(unchecked) > 0 {
 		err = fmt.Errorf("found no transactional ID for %s (the first starts at offset %d of %v): %w",

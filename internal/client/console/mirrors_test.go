@@ -57,6 +57,10 @@ func TestMirrorsPage(t *testing.T) {
 	f.get("mirrors?name=old&topic=other").hasStatus(http.StatusNotFound)
 	f.page("topic?name=hidden-a.b").shows("read-only copy in mirror old")
 
+	// The source's coordinator will complete this transaction.
+	source.transactionsBegin("open", "hidden-axb", 0)
+	f.awaitPage("transactions", "Blocked partitions 1").hides("Hanging 1", "gregor transactions abort")
+
 	f.must(sourceBroker.Close(context.Background()))
 	for _, target := range pages {
 		if r := f.awaitPage(target, "mirroring unknown unknown unknown unknown"); target == pages[0] && strings.Contains(r.body, "badge ok") {
