@@ -29,6 +29,7 @@ type clusterState struct {
 	hidden          visibility.Hidden         // see loadHidden
 	unchecked       []int32                   // offline brokers, if it is unknown where hidden replicas are
 	storageProblems []brokerProblem           // set only by survey
+	fenced          []int32                   // likewise
 	elections       []Problem                 // likewise
 	unavailable     []Problem                 // likewise
 	repair          *selfrepair.Status        // likewise; nil unless self-repair is on
@@ -74,9 +75,10 @@ type Node struct {
 	Replicas int        `json:"replicas"`
 	InSync   int        `json:"inSync"`
 	Leaders  int        `json:"leaders"`
+	Fenced   bool       `json:"fenced,omitempty"` // a registered broker that is offline
 }
 
-// nodes returns every node that is an unfenced broker, is a voter, or has a replica.
+// nodes returns every node that is an unfenced broker, is a voter, or has a replica. After a survey, it also returns the fenced brokers.
 func (s *clusterState) nodes() map[int32]*Node {
 	nodes := map[int32]*Node{}
 	node := func(id int32) *Node {
@@ -85,6 +87,9 @@ func (s *clusterState) nodes() map[int32]*Node {
 	}
 	for id, b := range s.brokers {
 		node(id).Address, node(id).Rack = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), rackOf(b)
+	}
+	for _, id := range s.fenced {
+		node(id).Fenced = true
 	}
 	for _, v := range s.quorum.CurrentVoters {
 		node(v.ReplicaID).Quorum = Voter

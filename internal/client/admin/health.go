@@ -65,7 +65,7 @@ func (c *Client) Health(ctx context.Context) (*Health, error) {
 	}
 	h.Reassignments = len(s.running)
 	notices, messages := noticesOf(s.storageProblems)
-	h.Notices, h.Warnings = append(notices, groupNotices...), slices.Concat(s.hiddenWarnings(), messages, settings, groups, s.blockedRepairs())
+	h.Notices, h.Warnings = append(notices, groupNotices...), slices.Concat(s.hiddenWarnings(), s.emptyOfflineBrokers(), messages, settings, groups, s.blockedRepairs())
 	return h, nil
 }
 
@@ -137,6 +137,18 @@ func (s *clusterState) offlineBrokers() (list []Problem) {
 		}
 	}
 	return list
+}
+
+// emptyOfflineBrokers returns a warning for each registered broker that is offline and has no replicas. It is not a problem,
+// because no partition depends on it.
+func (s *clusterState) emptyOfflineBrokers() (warnings []string) {
+	nodes := s.nodes()
+	for _, id := range slices.Sorted(slices.Values(s.fenced)) {
+		if nodes[id].Replicas == 0 && !slices.Contains(s.unchecked, id) {
+			warnings = append(warnings, fmt.Sprintf("broker %d is offline or fenced, and has no replicas: start it, or run `gregor cluster unregister %[1]d` if it is retired", id))
+		}
+	}
+	return warnings
 }
 
 // partitionProblem returns one problem that names the affected partitions, or nil if none is affected. Its

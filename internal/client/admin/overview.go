@@ -57,7 +57,7 @@ func (c *Client) Overview(ctx context.Context) (*Overview, error) {
 		return nil, err
 	}
 	_, notices := noticesOf(s.storageProblems)
-	o.Warnings = slices.Concat(s.hiddenWarnings(), notices, settings)
+	o.Warnings = slices.Concat(s.hiddenWarnings(), s.emptyOfflineBrokers(), notices, settings)
 	o.Holds = append(o.Holds, s.announcedHolds()...)
 	o.summarize(s)
 	return o, nil

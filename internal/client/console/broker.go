@@ -54,7 +54,7 @@ func brokerPage(r *request) (*page, error) {
 	}
 	id := int32(number)
 	i := slices.IndexFunc(o.Nodes, func(n admin.Node) bool { return n.ID == id })
-	if i < 0 || o.Brokers[id] == nil && o.Nodes[i].Replicas == 0 {
+	if i < 0 || o.Brokers[id] == nil && o.Nodes[i].Replicas == 0 && !o.Nodes[i].Fenced {
 		return nil, errorf(http.StatusNotFound, "node %d is not an online broker and has no replicas", id)
 	}
 	data, v := &brokerData{Node: o.Nodes[i]}, &brokerView{Row: brokerRowOf(o, o.Nodes[i]), Partitions: o.Partitions, Unconfirmed: o.Unconfirmed}

@@ -230,6 +230,15 @@ func TestPagesAfterAnOutageHasBegun(t *testing.T) {
 	})
 }
 
+func TestOfflineBrokerWithoutReplicas(t *testing.T) {
+	withConsole(t, 3, "", func(f *fixture) {
+		f.cluster.Node(3).Kill()
+		time.Sleep(time.Minute)
+		f.page("").shows("2 of 3 online", "broker 3 is offline or fenced, and has no replicas")
+		f.page("broker?id=3").shows("Offline")
+	})
+}
+
 func TestClusterWithHangingBrokerOrNoQuorum(t *testing.T) {
 	withConsole(t, 3, "", func(f *fixture) {
 		f.createTopic("orders", 3)

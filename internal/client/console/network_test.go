@@ -188,3 +188,15 @@ func TestDeletedUserLosesOpenResponses(t *testing.T) {
 		}
 	})
 }
+
+// A client keeps its connections after its password has changed, but cannot open the ones on which it asks for the quorum.
+func TestChangedPasswordIsNoLostQuorum(t *testing.T) {
+	withBrokerConsole(t, 1, "SASL_PLAINTEXT", "listener.name.l.sasl.enabled.mechanisms=SCRAM-SHA-256", func(f *brokerFixture) {
+		f.setPassword("admin", "old")
+		f.trySignIn("admin", "old").redirectsTo("./")
+		f.page("").shows("1 of 1 online")
+		f.setPassword("admin", "new")
+		time.Sleep(10 * time.Second)
+		f.get("").hides("gregor cluster recover", "no active controller").shows("SASL")
+	})
+}
