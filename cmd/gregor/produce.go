@@ -55,6 +55,11 @@ with its schema ID, as Confluent's serializers write it. The schema comes from t
 or from --schema-registry. Without these flags the data is sent unchanged, with a warning if it has no
 schema ID although the registry has the subject TOPIC-value or TOPIC-key.
 
+A record with a key goes where the topic's producers put that key. The command learns their hash from the
+last records, and uses Java's for an empty topic. In a compacted topic, a tombstone goes to each partition
+that has the key, for which the command reads the whole topic. --partitioner names the hash instead:
+murmur2 (Java), crc32 (librdkafka), fnv1a (sarama) or fnv1a-reference (sarama's reference partitioner).
+
 --timeout limits the wait for a broker and for each acknowledgement, not the whole run. Only the broker
 limits the size of a record, up to 128 MiB. -o prints how many records were sent; as text it prints nothing.`,
 		Args: cobra.MinimumNArgs(1),
@@ -105,6 +110,7 @@ limits the size of a record, up to 128 MiB. -o prints how many records were sent
 		"send null values: for --key, without reading input; with --key-separator, in place of empty values; otherwise for the key on each line")
 	f.StringArrayVarP(&flags.headers, "header", "H", nil, "add this header to every record, as `name=value`; can be repeated")
 	f.Int32VarP(&o.Partition, "partition", "p", -1, "partition to write to; -1 chooses it by key")
+	f.StringVar(&o.Partitioner, "partitioner", "auto", "`hash` that maps a key to a partition; auto learns it from the topic")
 	f.BoolVar(&flags.parser.KeepPartition, "keep-partition", false, `write each JSON record to the partition in its field "partition"`)
 	f.Func("rate", "send at most this `rate`: records per second (100, 30/m) or a size per second (10MB)", func(text string) (err error) {
 		o.Rate, err = records.ParseRate(text)
@@ -118,7 +124,8 @@ limits the size of a record, up to 128 MiB. -o prints how many records were sent
 	excludeFlags(cmd, "json", "input-format")
 	excludeFlags(cmd, "key", "key-separator")
 	excludeFlags(cmd, "whole", "delimiter", "key-separator", "tombstone")
-	excludeFlags(cmd, "partition", "keep-partition")
+	excludeFlags(cmd, "partition", "keep-partition", "partitioner")
+	completeWords(cmd, "partitioner", records.Partitioners()...)
 	completeWords(cmd, "input-format", "text", "json")
 	completeWords(cmd, "compression", "none", "gzip", "snappy", "lz4", "zstd")
 	completeWords(cmd, "acks", "all", "1", "0")

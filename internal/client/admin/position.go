@@ -33,6 +33,9 @@ const (
 // End returns the position after the last record.
 func End() Position { return Position{kind: beforeEnd} }
 
+// BeforeEnd returns the position n offsets before the end.
+func BeforeEnd(n int64) Position { return Position{kind: beforeEnd, offset: n} }
+
 // AfterStart returns the position n offsets after the log start offset.
 func AfterStart(n int64) Position { return Position{kind: atBeginning, offset: n} }
 

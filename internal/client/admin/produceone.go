@@ -12,11 +12,6 @@ import (
 // in practice only the topic's max.message.bytes limits a record.
 const produceBytesMax = 99 << 20
 
-// PartitionForKey returns the partition that Kafka's clients choose for a key. It is random for a null key.
-func PartitionForKey(key []byte, partitions int) int32 {
-	return int32(kgo.StickyKeyPartitioner(nil).ForTopic("").Partition(&kgo.Record{Key: key}, partitions))
-}
-
 // ProduceOne writes a record to the partition that it names, with acks=all and idempotence, and returns its offset. It
 // creates no topic. If ctx ends first, the record may have been written.
 func (c *Client) ProduceOne(ctx context.Context, r kgo.Record) (offset int64, _ error) {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/client/admin/records"
 	"github.com/gregor-kafka/gregor/internal/support/human"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
@@ -123,7 +124,11 @@ func planProduce(r *request, in changeInput, earlier any) (*changePlan, error) {
 
 // produceCommand returns the command that produces a record of text, or "" if there is none.
 func produceCommand(r *request, record *kgo.Record, schemaFlags []string) string {
-	flags := append([]string{"--partition", strconv.Itoa(int(record.Partition))}, schemaFlags...)
+	var flags []string
+	if record.Partition >= 0 {
+		flags = []string{"--partition", strconv.Itoa(int(record.Partition))}
+	}
+	flags = append(flags, schemaFlags...)
 	if record.Key != nil {
 		flags = append(flags, "--key", string(record.Key))
 	}
@@ -142,31 +147,48 @@ func produceCommand(r *request, record *kgo.Record, schemaFlags []string) string
 	return r.changeCommand("printf %s "+shellWord(string(record.Value))+" | gregor produce", []string{record.Topic}, append(flags, "--whole")...)
 }
 
-// planRecord plans to write a record to a topic. It sets the record's topic, and its partition if that is negative.
+// recordPartitions returns the partitions that get a record, and warnings about that choice. Only a tombstone has several.
+func recordPartitions(r *request, t admin.TopicOutline, record *kgo.Record, earlier any) ([]int32, []string, error) {
+	pinned, isConfirmation := earlier.([]int32)
+	switch {
+	case isConfirmation: // the choice for a null key is random, and that for a key takes a search
+		return pinned, nil, nil
+	case record.Partition >= 0:
+		return []int32{record.Partition}, nil, nil
+	case record.Key == nil:
+		return []int32{int32(kgo.StickyPartitioner().ForTopic(t.Name).Partition(record, t.Partitions))}, nil, nil
+	}
+	partitions, notices, err := records.Place(r.ctx, r.brokers, record)
+	if err != nil {
+		return nil, nil, fmt.Errorf("%w; enter a partition, or use gregor produce", err)
+	}
+	return partitions, notices, nil
+}
+
+// planRecord plans to write a record to a topic. It sets the record's topic, and its partition if that is negative. The
+// partition stays negative for a tombstone that goes to several.
 func planRecord(r *request, t admin.TopicOutline, record *kgo.Record, earlier any) (*changePlan, error) {
 	if topic.IsBrokerState(t.Name) {
 		return nil, fmt.Errorf("clients cannot write to the internal topic %s", t.Name)
 	}
 	record.Topic = t.Name
-	if pinned, ok := earlier.(int32); ok { // the choice for a null key is random
-		record.Partition = pinned
-	} else if record.Partition < 0 {
-		record.Partition = admin.PartitionForKey(record.Key, t.Partitions)
+	partitions, warnings, err := recordPartitions(r, t, record, earlier)
+	if err != nil {
+		return nil, err
 	}
-	p := topic.Partition{Topic: t.Name, Partition: record.Partition}
+	if len(partitions) == 1 {
+		record.Partition = partitions[0]
+	}
 	summary := fmt.Sprintf("key %s, value %s, %s", previewSize(record.Key), previewSize(record.Value), plural(int64(len(record.Headers)), "header"))
 	plan := &changePlan{
-		Resource: "topic " + t.Name, Changes: []admin.Change{{Resource: "record in " + p.String(), New: &summary}},
+		Resource: "topic " + t.Name, Warnings: warnings,
 		Facts:    []changeFact{previewData("Key", record.Key, previewBytes), previewData("Value", record.Value, previewBytes)},
-		identity: []any{t.ID, t.Partitions, recordSum(record)}, pinned: record.Partition,
-		apply: func(ctx context.Context) (changeResult, error) {
-			offset, err := r.client.ProduceOne(ctx, *record)
-			err = explainInvalidRecord(r, record, err)
-			return changeResult{
-				fmt.Sprintf("Wrote the record to %v at offset %d.", p, offset),
-				urlOf("record", "topic", p.Topic, "partition", p.Partition, "offset", offset), "Open the record",
-			}, err
-		},
+		identity: []any{t.ID, t.Partitions, recordSum(record)}, pinned: partitions,
+		apply: func(ctx context.Context) (changeResult, error) { return writeRecord(ctx, r, *record, partitions) },
+	}
+	for _, n := range partitions {
+		p := topic.Partition{Topic: t.Name, Partition: n}
+		plan.Changes = append(plan.Changes, admin.Change{Resource: "record in " + p.String(), New: &summary})
 	}
 	for _, h := range record.Headers[:min(len(record.Headers), previewHeaders)] {
 		plan.Facts = append(plan.Facts, previewData("Header "+shorten(100, h.Key), h.Value, previewBytes/10))
@@ -175,7 +197,7 @@ func planRecord(r *request, t admin.TopicOutline, record *kgo.Record, earlier an
 		plan.Facts = append(plan.Facts, changeFact{Name: "Headers", Value: fmt.Sprintf("and %d more", n)})
 	}
 	if record.Value == nil {
-		plan.Warnings = []string{"In a compacted topic, a null value deletes the earlier records with this key."}
+		plan.Warnings = append(plan.Warnings, "In a compacted topic, a null value deletes the earlier records with this key.")
 	}
 	if earlier == nil { // a confirmation shows no warnings, so it need not wait for the registry
 		subjects := r.subjectsOfTopic(t.Name)
@@ -184,6 +206,27 @@ func planRecord(r *request, t admin.TopicOutline, record *kgo.Record, earlier an
 		plan.Facts = append(subjects.registry.previewDecoded(record), plan.Facts...)
 	}
 	return plan, nil
+}
+
+// writeRecord writes a record to each partition. The result links to the last one.
+func writeRecord(ctx context.Context, r *request, record kgo.Record, partitions []int32) (result changeResult, _ error) {
+	var places []string
+	for _, record.Partition = range partitions {
+		offset, err := r.client.ProduceOne(ctx, record)
+		if err != nil && places != nil {
+			err = fmt.Errorf("the record was written only to %s: %w", strings.Join(places, " and to "), err)
+		}
+		if err != nil {
+			return changeResult{}, explainInvalidRecord(r, &record, err)
+		}
+		p := topic.Partition{Topic: record.Topic, Partition: record.Partition}
+		places = append(places, fmt.Sprintf("%v at offset %d", p, offset))
+		result = changeResult{
+			"Wrote the record to " + strings.Join(places, " and to ") + ".",
+			urlOf("record", "topic", p.Topic, "partition", p.Partition, "offset", offset), "Open the record",
+		}
+	}
+	return result, nil
 }
 
 // recordSum returns a checksum of the key, the value and the headers.

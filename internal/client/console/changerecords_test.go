@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"encoding/base64"
+	"fmt"
+	"hash/crc32"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -87,6 +89,27 @@ func TestChangeProduce(t *testing.T) {
 				`printf %s '{"item": "tea", "note": "it'\''s urgent"}' | gregor produce orders --partition`, "--key alice --header source=console --whole").changeDigest()
 		f.changeRecreate("orders", 3)
 		f.confirmChange(target, digest).hasStatus(http.StatusConflict)
+	})
+}
+
+func TestChangeFollowsProducersOfKey(t *testing.T) {
+	withConsole(t, 1, "", func(f *fixture) {
+		f.createTopic("users", 6, "cleanup.policy=compact")
+		crc := func(key string) int32 { return int32(crc32.ChecksumIEEE([]byte(key)) % 6) }
+		var written []*kgo.Record
+		for i := range 30 {
+			key := fmt.Sprint("user-", i)
+			written = append(written, &kgo.Record{Topic: "users", Partition: crc(key), Key: []byte(key), Value: []byte("v")})
+		}
+		home, other := crc("user-1"), (crc("user-1")+1)%6
+		f.produce(append(written, &kgo.Record{Topic: "users", Partition: other, Key: []byte("user-1"), Value: []byte("v")})...)
+
+		const target = "produce?topic=users"
+		for _, key := range []string{"user-2", "user-3", "new-1", "new-2"} {
+			f.post(target, changeFields("key", key, "value", "w")).shows(fmt.Sprint("record in users-", crc(key)))
+		}
+		f.applyChange(target, changeFields("key", "user-1", "value-encoding", "null")).
+			shows(fmt.Sprintf("users-%d at offset", home), fmt.Sprintf("users-%d at offset", other))
 	})
 }
 

@@ -208,7 +208,7 @@ func (y *replay) originFacts() []changeFact {
 // partitionWarnings warns if a record with a key goes to another partition of a topic than it came from.
 func (y *replay) partitionWarnings(record *kgo.Record) []string {
 	home := y.homeIn(record.Topic)
-	if home < 0 || home == record.Partition || record.Key == nil {
+	if home < 0 || home == record.Partition || record.Partition < 0 || record.Key == nil {
 		return nil
 	}
 	return []string{fmt.Sprintf("The record came from partition %d, but goes to partition %d. Order and compaction apply only within a partition.", home, record.Partition)}

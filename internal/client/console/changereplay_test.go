@@ -12,7 +12,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/records"
 	"github.com/gregor-kafka/gregor/internal/schema"
 	"github.com/gregor-kafka/gregor/internal/testkit/recordgen"
@@ -82,7 +81,7 @@ func TestReplayWithEdits(t *testing.T) {
 		f.changeRejects(target, "value-encoding", "want one of base64, text, null", "value-encoding", "schema")
 
 		// An edited key belongs to the partition of its hash.
-		byKey := admin.PartitionForKey([]byte("other"), 3)
+		byKey := javaPartition([]byte("other"), 3)
 		target = f.replayOf(kgo.Record{Topic: "wide", Partition: (byKey + 1) % 3, Key: key})
 		f.replays(target, kgo.Record{Topic: "wide", Partition: byKey, Key: []byte("other")}, "key", "other")
 
@@ -187,12 +186,16 @@ func TestReplayEditsWithTheRecordsSchema(t *testing.T) {
 	})
 }
 
+func javaPartition(key []byte, partitions int) int32 {
+	return int32(kgo.StickyKeyPartitioner(nil).ForTopic("").Partition(&kgo.Record{Key: key}, partitions))
+}
+
 func TestDeadLettersGoBack(t *testing.T) {
 	withConsole(t, 1, "", func(f *fixture) {
 		f.createTopic("orders", 3)
 		f.createTopic("dlt", 1)
 		key := []byte("order-1")
-		home := (admin.PartitionForKey(key, 3) + 1) % 3 // as with another partitioner
+		home := (javaPartition(key, 3) + 1) % 3 // as with another partitioner
 		partition, offset := string([]byte{0, 0, 0, byte(home)}), "\x00\x00\x00\x00\x00\x00\x00\x07"
 		own := headersOf("trace", "1", "x-original-url", "/cart")
 		for _, family := range [][]string{

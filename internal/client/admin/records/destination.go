@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -24,17 +25,18 @@ const creationMax = 1500 * time.Millisecond
 type destination struct {
 	partitions int
 	created    bool
-	sizeMax    int // max.message.bytes; 0 if the user may not read it
+	online     []int32 // the partitions with a leader; nil if there is none
+	sizeMax    int     // max.message.bytes; 0 if the user may not read it
+	mayCompact bool    // cleanup.policy includes compact, or the user may not read it
 }
 
 // findDestination describes a topic. If the topic does not exist, it lets the broker create it.
 func findDestination(ctx context.Context, client *kgo.Client, name string) (d destination, err error) {
 	var requested time.Time
 	for delay := time.Duration(0); ; delay = min(2*delay+10*time.Millisecond, tick) {
-		d.partitions, err = partitionCount(ctx, client, name, d.created)
+		d, err = describeDestination(ctx, client, name, d.created)
 		switch unknown := errors.Is(err, kerr.UnknownTopicOrPartition); {
 		case err == nil:
-			d.sizeMax = messageSizeMax(ctx, client, name)
 			return d, nil
 		case unknown && !d.created:
 			d.created, requested = true, time.Now()
@@ -48,39 +50,55 @@ func findDestination(ctx context.Context, client *kgo.Client, name string) (d de
 	}
 }
 
-func partitionCount(ctx context.Context, client *kgo.Client, name string, create bool) (int, error) {
+// describeDestination makes one attempt to describe a topic. With create, the broker may create it.
+func describeDestination(ctx context.Context, client *kgo.Client, name string, create bool) (destination, error) {
+	d := destination{created: create}
 	request := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}, AllowAutoTopicCreation: create}
 	response, err := request.RequestWith(ctx, client)
 	switch {
 	case err != nil:
-		return 0, err
+		return d, err
 	case len(response.Topics) != 1:
-		return 0, errors.New("the metadata response does not match the requested topic")
-	case response.Topics[0].ErrorCode == 0 && len(response.Topics[0].Partitions) == 0:
-		return 0, kerr.LeaderNotAvailable
+		return d, errors.New("the metadata response does not match the requested topic")
+	case response.Topics[0].ErrorCode != 0:
+		return d, kerr.ErrorForCode(response.Topics[0].ErrorCode)
+	case len(response.Topics[0].Partitions) == 0:
+		return d, kerr.LeaderNotAvailable
 	}
-	return len(response.Topics[0].Partitions), kerr.ErrorForCode(response.Topics[0].ErrorCode)
+	d.partitions = len(response.Topics[0].Partitions)
+	for _, p := range response.Topics[0].Partitions {
+		if p.Leader >= 0 {
+			d.online = append(d.online, p.Partition)
+		}
+	}
+	configs, _ := topicConfigs(ctx, client, name, "max.message.bytes", "cleanup.policy") // producing does not need that permission
+	d.sizeMax, _ = strconv.Atoi(configs["max.message.bytes"])
+	policy, known := configs["cleanup.policy"]
+	d.mayCompact = !known || strings.Contains(policy, "compact")
+	return d, nil
 }
 
-// messageSizeMax returns the topic's max.message.bytes, or 0. Producing does not need the permission to read it.
-func messageSizeMax(ctx context.Context, client *kgo.Client, name string) int {
-	const key = "max.message.bytes"
+// topicConfigs returns the values of those keys that the broker knows.
+func topicConfigs(ctx context.Context, client *kgo.Client, name string, keys ...string) (map[string]string, error) {
 	request := kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: []string{key}},
+		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: keys},
 	}}
 	response, err := request.RequestWith(ctx, client)
 	if err != nil {
-		return 0
+		return nil, err
 	}
+	configs := map[string]string{}
 	for _, resource := range response.Resources {
+		if err := kerr.ErrorForCode(resource.ErrorCode); err != nil {
+			return nil, err
+		}
 		for _, c := range resource.Configs {
-			if c.Name == key && c.Value != nil {
-				n, _ := strconv.Atoi(*c.Value)
-				return n
+			if c.Value != nil {
+				configs[c.Name] = *c.Value
 			}
 		}
 	}
-	return 0
+	return configs, nil
 }
 
 // explainSize adds the size of the record, the limit and the remedy to MESSAGE_TOO_LARGE. It returns other errors

@@ -31,7 +31,8 @@ const (
 type ProduceOptions struct {
 	Brokers       admin.Brokers
 	Topic         string
-	Partition     int32  // -1 to partition by key, as Kafka's clients do
+	Partition     int32  // -1 to partition by key, as the topic's producers do
+	Partitioner   string // one of Partitioners; a hash spares reading the topic
 	KeepPartition bool   // send each record to the partition that it names
 	Compression   string // none, gzip, snappy, lz4 or zstd
 	Acks          string // all, 1 or 0
@@ -65,8 +66,10 @@ func Produce(ctx context.Context, o ProduceOptions, records iter.Seq2[*kgo.Recor
 	if err != nil {
 		return nil, err
 	}
-	s := &sender{o: o, opts: opts, session: newSession(ctx, o.Brokers, o.Timeout, o.Notify), pacer: pacer{rate: o.Rate}}
+	s := &sender{o: o, session: newSession(ctx, o.Brokers, o.Timeout, o.Notify), pacer: pacer{rate: o.Rate}}
 	defer s.close()
+	opts = slices.Clip(append(opts, kgo.RecordPartitioner(s.partitioner())))
+	s.opts = opts
 	s.ledger.onAck = o.OnAck
 	// The limit is read when the client first sees a partition, which is after sendAll has set it.
 	batchLimit := kgo.ProducerBatchMaxBytesFn(func(string) int32 { return int32(max(s.batchSize, batchSizeMin)) })
@@ -112,6 +115,7 @@ type sender struct {
 
 	// The following fields belong to the goroutine of sendAll.
 	destination
+	placer    *placer
 	batchSize int
 	pacer     pacer
 	large     *kgo.Client // sends the records that do not fit into a batch; opened on first use
@@ -163,20 +167,51 @@ func (s *sender) sendAll(ctx context.Context, records iter.Seq2[*kgo.Record, err
 				return err
 			}
 		}
-		if err := s.address(r); err != nil {
+		further, err := s.address(ctx, r)
+		if err != nil {
 			return err
 		}
-		s.pacer.wait(ctx, r)
-		if ctx.Err() != nil {
-			return ctx.Err()
+		for _, partition := range further {
+			if err := s.send(ctx, tombstoneCopy(r, partition)); err != nil {
+				return err
+			}
 		}
-		if batchOverhead(r)+size(r) <= s.batchSize {
-			s.client.Produce(s.life, r, s.ledger.add())
-		} else if err := s.sendLarge(ctx, r); err != nil {
+		if err := s.send(ctx, r); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (s *sender) send(ctx context.Context, r *kgo.Record) error {
+	s.pacer.wait(ctx, r)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if batchOverhead(r)+size(r) > s.batchSize {
+		return s.sendLarge(ctx, r)
+	}
+	s.client.Produce(s.life, r, s.ledger.add())
+	return nil
+}
+
+// tombstoneCopy shares no data with r, because the input's buffer is reused once r is acknowledged.
+func tombstoneCopy(r *kgo.Record, partition int32) *kgo.Record {
+	c := &kgo.Record{Topic: r.Topic, Partition: partition, Key: slices.Clone(r.Key), Timestamp: r.Timestamp}
+	for _, h := range r.Headers {
+		c.Headers = append(c.Headers, kgo.RecordHeader{Key: h.Key, Value: slices.Clone(h.Value)})
+	}
+	return c
+}
+
+// partitioner returns the partitioner for the records that address has passed.
+func (s *sender) partitioner() kgo.Partitioner {
+	if s.o.manual() {
+		return kgo.ManualPartitioner()
+	}
+	// The layout is final before the first record with a key reaches the client. The other arguments are the defaults.
+	hash := func(key []byte, n int) int { return s.placer.layout.partition(key, n) }
+	return placedPartitioner{kgo.UniformBytesPartitioner(64<<10, true, true, hash)}
 }
 
 // batchOverhead returns an upper limit of the size of a batch with only r, not counting the data in r.
@@ -194,6 +229,12 @@ func (s *sender) prepare(ctx context.Context) (err error) {
 		s.ledger.topicCreated()
 		s.say("created topic %s with %s, because it did not exist", s.o.Topic, human.Count(s.partitions, "partition"))
 	}
+	hash, _ := hashNamed(s.o.Partitioner) // clientOptions has checked it
+	s.placer = newPlacer(ConsumeOptions{Brokers: s.brokers, Topics: []string{s.o.Topic}, Timeout: s.timeout}, s.destination, hash, s.say)
+	s.placer.beforeSearch = s.client.Flush
+	s.placer.onSlowSearch = func() {
+		s.say("reading topic %s to find the partitions that have a key; --partitioner or --partition skips that", s.o.Topic)
+	}
 	s.batchSize = cmp.Or(s.o.BatchSize, min(batchSizeDefault, cmp.Or(s.sizeMax, batchSizeDefault)))
 	if s.batchSize < batchSizeMin {
 		s.batchSize = 0 // every record is sent alone
@@ -201,16 +242,31 @@ func (s *sender) prepare(ctx context.Context) (err error) {
 	return nil
 }
 
-// address sets the topic and the partition of a record.
-func (s *sender) address(r *kgo.Record) error {
+// address sets the topic and the partition of a record. It returns the further partitions that need a tombstone.
+func (s *sender) address(ctx context.Context, r *kgo.Record) (further []int32, _ error) {
 	r.Topic = s.o.Topic
 	if s.o.Partition >= 0 {
 		r.Partition = s.o.Partition
 	}
-	if s.o.manual() && int(r.Partition) >= s.partitions {
-		return noPartitionError(r.Topic, r.Partition, s.partitions)
+	if s.o.manual() {
+		if int(r.Partition) >= s.partitions {
+			return nil, noPartitionError(r.Topic, r.Partition, s.partitions)
+		}
+		return nil, nil
 	}
-	return nil
+	r.Partition = byHash
+	if r.Key == nil {
+		return nil, nil
+	}
+	partitions, err := s.placer.place(ctx, r)
+	if err != nil {
+		return nil, fmt.Errorf("%w\nto write without reading the topic, give --partitioner or --partition", err)
+	}
+	if partitions == nil {
+		return nil, nil
+	}
+	r.Partition = partitions[0]
+	return partitions[1:], nil
 }
 
 // sendLarge sends a record in a batch of its own, so that only the broker limits its size. The client library has one
@@ -259,8 +315,8 @@ func (o ProduceOptions) clientOptions() ([]kgo.Opt, error) {
 	if !o.Idempotent || o.Acks == "0" || o.Acks == "1" {
 		opts = append(opts, kgo.DisableIdempotentWrite())
 	}
-	if o.manual() {
-		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	if _, err := hashNamed(o.Partitioner); err != nil {
+		return nil, err
 	}
 	return slices.Clip(opts), nil
 }
