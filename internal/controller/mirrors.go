@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // ChangeMirror changes a mirror, its topics or its partitions. A rejection is part of the result, so an error means
@@ -308,6 +309,9 @@ const tieredKey = "remote.storage.enable"
 func checkNotSelected(img *metadata.Image, t *NewTopic) error {
 	// A topic that is created during a drill belongs to the drill. See joinDrill.
 	if t.ByClient || !mirrorstate.Used(img) || mirrorstate.DrillCovering(img, t.Name) != "" {
+		return nil
+	}
+	if t.Name == topic.Schemas { // a copy replaces it until the registry has used it; see mirrorstate.IsUnusedSchemas
 		return nil
 	}
 	if name := mirrorstate.Selecting(img, t.Name); name != "" {

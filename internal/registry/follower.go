@@ -120,7 +120,7 @@ func (f *follower) withoutTopic(t host.Topic, changed <-chan struct{}) error {
 	switch {
 	case t.Owned:
 		f.settle(lossDeleted)
-	case t.Enabled && t.Mirror == "":
+	case t.Enabled:
 		if !f.node.Current() { // in a new cluster, all brokers may still be fenced, so that none could lead the topic
 			return errCreating
 		}
@@ -128,7 +128,7 @@ func (f *follower) withoutTopic(t host.Topic, changed <-chan struct{}) error {
 			return fmt.Errorf("cannot create the topic: %w", err)
 		}
 		return errCreating
-	default: // only topics with validation use the registry, or a mirror will create the topic
+	default: // only topics with validation use the registry
 		f.settle("")
 	}
 	pause(f.ctx, changed, time.Hour)
@@ -296,7 +296,7 @@ func (s *Service) catchUpOnce(ctx context.Context, t host.Topic) (v *view, err e
 		return nil, t.Unsuitable.Err()
 	case !s.node.Current():
 		return nil, errStale
-	case t.ID.IsZero() && t.Enabled && !t.Owned && t.Mirror == "":
+	case t.ID.IsZero() && t.Enabled && !t.Owned:
 		return nil, v.failure.or(errCreating)
 	case t.ID.IsZero():
 	case t.Leader < 0:

@@ -185,7 +185,7 @@ func (e unknownOutcome) Error() string {
 // storeProgress stores the progress of the state in the metadata log, unless it is there.
 func (s *Service) storeProgress(ctx context.Context, t host.Topic, state *store.State) error {
 	w := t.Progress.Merge(progressOf(t, state))
-	if t.Owned && w == t.Progress || t.Mirror != "" && t.ID.IsZero() {
+	if t.Owned && w == t.Progress {
 		return nil
 	}
 	if _, err := s.node.StoreProgress(ctx, w); err != nil {

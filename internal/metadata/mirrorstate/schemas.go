@@ -20,17 +20,15 @@ func IsUnusedSchemas(img *metadata.Image, t *metadata.Topic) bool {
 	return followed && registrystate.Of(img) == extension.RegistryProgress{Sequence: 1}
 }
 
-// SchemasMirror returns the name of the mirror that copies _schemas, or that would if its source had that topic. The registry
-// must then neither create the topic nor write to it.
+// SchemasMirror returns the name of the mirror that copies _schemas, or "". The registry must then not write to that topic.
+// A mirror that merely selects the name does not count, because its source may keep its schemas elsewhere. If that source
+// gets the topic later, the copy replaces an unused _schemas, and the mirror reports a conflict with a used one.
 func SchemasMirror(img *metadata.Image) string {
-	t := img.Topic(topic.Schemas)
-	switch own := TopicOf(img, t); {
-	case own.ReadOnly():
-		return own.Mirror
-	case Used(img) && (t == nil || IsUnusedSchemas(img, t)):
-		return Selecting(img, topic.Schemas)
+	own := TopicOf(img, img.Topic(topic.Schemas))
+	if !own.ReadOnly() {
+		return ""
 	}
-	return ""
+	return own.Mirror
 }
 
 // SchemasReplaced returns when a drill or a recovery has last removed records of _schemas, or 0.

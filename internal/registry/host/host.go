@@ -102,7 +102,7 @@ type Topic struct {
 	// Recoveries grows with each recovery of the cluster's metadata, after which Progress may have gone back.
 	Recoveries int32
 
-	// Mirror names the mirror that copies the topic, or would if its source had one. The registry is then read-only.
+	// Mirror names the mirror that copies the topic. The registry is then read-only.
 	Mirror string
 	// Failover is the leader epoch in which a failover has last ended such a copy, or 0.
 	Failover int32

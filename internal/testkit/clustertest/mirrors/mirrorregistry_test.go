@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -130,14 +129,30 @@ func TestRegistryServesMirroredTopicOfAnotherRegistry(t *testing.T) {
 	})
 }
 
-func TestRegistryWaitsForSelectedSchemas(t *testing.T) {
+// The source keeps its schemas in a separate service, so the mirror selects _schemas but never copies it.
+func TestRegistryIsWritableUnlessSchemasAreCopied(t *testing.T) {
 	withRegistrySites(t, "", 1, func(c *harness.RegistryCluster, source, target *harness.Site) {
 		target.MirrorFrom(source, nil)
-		wantReadOnly(c, 1)
+		c.Register(1, 1, 1)
+		c.WantHealth(1, true, "")
+
+		// A later topic of the source does not replace the schemas.
+		source.RestartWith(harness.RegistryListener)
+		c.Register(11, 7, 1)
+		time.Sleep(time.Minute)
+		c.WantSchema(1, 1, 1)
+		c.Register(1, 2, 2)
+	})
+}
+
+func TestCopyReplacesUnusedSchemas(t *testing.T) {
+	withRegistrySites(t, "", 1, func(c *harness.RegistryCluster, source, target *harness.Site) {
+		target.MirrorFrom(source, nil)
 		source.RestartWith(harness.RegistryListener)
 		c.Register(11, 1, 1)
 		target.AwaitCaughtUp()
 		c.WantSchema(1, 1, 1)
+		wantReadOnly(c, 1)
 
 		// After a trial, the registry starts afresh. That takes no decision about lost schemas.
 		other := mirroring.Request{Action: mirroring.Create, Name: "other", Execute: true, Definition: &mirroring.Definition{
@@ -146,11 +161,8 @@ func TestRegistryWaitsForSelectedSchemas(t *testing.T) {
 		c.Want("error of create", target.TryMirror(other).Error, "")
 		c.Want("error of delete", target.TryMirror(mirroring.Request{Action: mirroring.Delete, Execute: true, DeleteTopics: true}).Error, "")
 		time.Sleep(20 * time.Second)
-		c.WantCode("the selected topic", target.Topic(1, topic.Schemas).ErrorCode, kerr.UnknownTopicOrPartition)
 		c.Registry(1).Want("GET /subjects", "", "[]")
-		c.Registry(1).WantError("POST /subjects/s/versions", registrytest.Numbered(1), 42205, "mirror other")
 		c.WantHealth(1, true, "")
-		c.Want("error of delete", target.TryMirror(mirroring.Request{Action: mirroring.Delete, Name: "other", Execute: true}).Error, "")
 		c.Register(1, 2, 1)
 	})
 }
