@@ -91,6 +91,7 @@ It does move past the records that do not match.
 			if err = errors.Join(err, flags.selectTopics(&o, args), flags.selectRecords(cmd, &o)); err != nil {
 				return usageError{err}
 			}
+			noteZones(cmd, &o.From, o.To)
 			o.FromIsGiven = cmd.Flags().Changed("from") || flags.fromBeginning || flags.offset.From != nil
 			if flags.share.group != "" {
 				return flags.decoding.finish(cmd, flags.share.consume(cmd, o, encode, &flags.decoding))

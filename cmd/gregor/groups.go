@@ -23,6 +23,15 @@ import (
 // positionHelp lists the forms that admin.ParsePosition accepts.
 const positionHelp = "beginning, end, earliest-local (the first offset that is not only in tiered storage), an offset (42), a number of records before the end (-10), a duration before now (90m) or a time (2026-11-30T08:00:00Z, or @1795000000000 in milliseconds)"
 
+// noteZones shows on standard error how the times without a zone were read. A position may be nil.
+func noteZones(cmd *cobra.Command, positions ...*admin.Position) {
+	for _, p := range positions {
+		if p != nil && p.ZoneNote() != "" {
+			fmt.Fprintln(cmd.ErrOrStderr(), p.ZoneNote())
+		}
+	}
+}
+
 func groupsCommand() *cobra.Command {
 	f := newAdminFamily("groups", "List groups, show their lag, and reset or delete their offsets")
 	f.Long = f.Short + `. The commands work with classic,
@@ -307,6 +316,7 @@ func resetOffsets(c *call, o admin.ResetOptions, file string) (err error) {
 			return usagef("--file %s: %w", file, err)
 		}
 	}
+	noteZones(c.cmd, o.To)
 	var plan *admin.ResetPlan
 	return changeGroups(c, c.args[:1], func(c *call) (err error) {
 		plan, err = c.client.PlanReset(c.ctx, c.args[0], o)

@@ -37,6 +37,7 @@ offsets of each partition.`,
 			if fromFile != nil {
 				return fromFile(c)
 			}
+			noteZones(c.cmd, &before)
 			plan, err := c.client.PlanDeleteRecords(c.ctx, before, selected...)
 			if err == nil {
 				c.warn(plan.Warning)

@@ -10,7 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
-// An ImplausibleError means that a number is probably not meant as it would be read. Its text says what to write instead.
+// An ImplausibleError means that a number or a time is probably not meant as it would be read. Its text says what to write instead.
 type ImplausibleError struct{ text string }
 
 func (e *ImplausibleError) Error() string { return e.text }

@@ -2,14 +2,18 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"strconv"
 	"strings"
 	"time"
+	_ "time/tzdata" // the image and Windows have no zone files
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // A Position identifies an offset in any partition: the beginning, the end, a fixed offset, a distance from either
@@ -18,6 +22,9 @@ type Position struct {
 	kind   positionKind
 	offset int64 // for atOffset the offset, for atBeginning and beforeEnd the distance
 	time   time.Time
+
+	written     bool // time was written as a date
+	zoneAssumed bool // and without an offset from UTC
 }
 
 type positionKind int
@@ -41,8 +48,9 @@ func AfterStart(n int64) Position { return Position{kind: atBeginning, offset: n
 
 // ParsePosition reads "beginning" or "earliest", "end" or "latest", an offset ("42"), records before the end ("-10"),
 // a duration before now ("90m", "1d12h", "-2h"), or a time ("2026-11-30", "2026-11-30T08:00:00Z", "@1700000000000" in
-// milliseconds). A time without a zone is in the zone of now. "earliest-local" is the first offset on the leader's disk.
-// A number after @ that is a recent time in another unit causes an ImplausibleError.
+// milliseconds). "earliest-local" is the first offset on the leader's disk. human.ParseTime has the forms of a time. One
+// without an offset from UTC is in the zone that follows it in brackets, as in RFC 9557, or else in the zone of now.
+// A time with two readings causes an ImplausibleError, as does a number after @ that is a recent time in another unit.
 func ParsePosition(s string, now time.Time) (Position, error) {
 	switch strings.ToLower(s) {
 	case "beginning", "earliest", "start", "oldest":
@@ -66,18 +74,61 @@ func ParsePosition(s string, now time.Time) (Position, error) {
 	if d, ok := ParseAge(strings.TrimPrefix(s, "-")); ok {
 		return Position{kind: atTime, time: now.Add(-d)}, nil
 	}
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04Z07:00", "2006-01-02T15:04", time.DateOnly} {
-		if t, err := time.ParseInLocation(layout, strings.Replace(s, " ", "T", 1), now.Location()); err == nil {
-			return Position{kind: atTime, time: t}, nil
-		}
+	if p, err := parseWrittenTime(s, now.Location()); !errors.Is(err, human.ErrNoTime) {
+		return p, err
 	}
 	return Position{}, fmt.Errorf("invalid position %q: want beginning (or earliest), end (or latest), an offset (42), records before the end (-10), "+
 		"a duration before now (90m, 1d) or a time (2026-11-30, 2026-11-30T08:00:00Z, @1700000000000)", s)
 }
 
+// parseWrittenTime reads a time, which may have the name of a zone in brackets after it.
+func parseWrittenTime(s string, zone *time.Location) (Position, error) {
+	text, name, hasName := strings.Cut(s, "[")
+	name, closed := strings.CutSuffix(name, "]")
+	if hasName && (!closed || name == "") {
+		return Position{}, human.ErrNoTime
+	}
+	text = strings.TrimSpace(text)
+	t, assumed, err := human.ParseTime(text, zone)
+	if hasName && assumed {
+		zone, err = time.LoadLocation(name)
+		if err != nil || zone == time.Local { // a console's own zone means nothing to its user
+			return Position{}, &ImplausibleError{fmt.Sprintf("unknown time zone %.60q: write the time with its offset, as in 2026-11-30 08:00+01:00", name)}
+		}
+		t, _, err = human.ParseTime(text, zone)
+	}
+	switch {
+	case errors.Is(err, human.ErrNoTime):
+		return Position{}, err
+	case err != nil:
+		return Position{}, &ImplausibleError{err.Error()}
+	}
+	return Position{kind: atTime, time: t, written: true, zoneAssumed: assumed}, nil
+}
+
+// Resolved returns a position that was written as a date in RFC 3339, which means the same in every zone. It returns ""
+// for other positions.
+func (p Position) Resolved() string {
+	if !p.written {
+		return ""
+	}
+	return p.time.Format("2006-01-02T15:04:05.999Z07:00")
+}
+
+// ZoneNote says how a time without an offset from UTC was read. It returns "" for other positions.
+func (p Position) ZoneNote() string {
+	if !p.zoneAssumed {
+		return ""
+	}
+	return "a time without a zone is read as " + p.Resolved()
+}
+
 // ParseTime reads the positions of ParsePosition that are times since 1970.
 func ParseTime(s string, now time.Time) (time.Time, error) {
 	p, err := ParsePosition(s, now)
+	if errors.As(err, new(*ImplausibleError)) {
+		return time.Time{}, err
+	}
 	if p.kind != atTime || p.time.UnixMilli() < 0 {
 		return time.Time{}, fmt.Errorf("%q: want a time (2026-01-31T12:00:00Z, 2026-01-31 12:00, @1700000000000) or a duration before now (90m, 1d)", s)
 	}

@@ -53,6 +53,31 @@ func TestParsePosition(t *testing.T) {
 	}
 }
 
+func TestPositionKnowsTheZone(t *testing.T) {
+	now := time.Date(2027, 1, 9, 8, 0, 0, 0, time.FixedZone("JST", 9*3600))
+	for text, want := range map[string]string{
+		"2027-01-08 3:00":                      "2027-01-08T03:00:00+09:00",
+		"2027-01-08 03:00:00,250":              "2027-01-08T03:00:00.25+09:00",
+		"2027-01-07 9:20[Europe/Berlin]":       "2027-01-07T09:20:00+01:00",
+		"2027-01-07 9:20 UTC [Europe/Berlin]":  "2027-01-07T09:20:00Z",
+		"2027-01-07 9:20+02:00[Etc/Unknown]":   "2027-01-07T09:20:00+02:00",
+		"2027-01-07 9:20[Etc/Unknown]":         `unknown time zone "Etc/Unknown"`,
+		"2027-01-07 9:20[Local]":               `unknown time zone "Local"`,
+		"2026-10-25 2:30[Europe/Berlin]":       "2026-10-25 02:30:00 occurs twice",
+		"2027-01-07 9:20[Europe/Berlin":        "invalid position",
+		"2027-01-07 9:20 pm[America/St_Johns]": "invalid position",
+	} {
+		p, err := ParsePosition(text, now)
+		got := p.Resolved()
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.HasPrefix(got, want) {
+			t.Errorf("%s: got %s, want %s", text, got, want)
+		}
+	}
+}
+
 func TestTimeIsNotTakenAsOffset(t *testing.T) {
 	now := time.Date(2026, 11, 30, 8, 0, 0, 0, time.UTC)
 	meant := now.Truncate(24 * time.Hour)

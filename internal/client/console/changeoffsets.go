@@ -121,6 +121,7 @@ func planResetOffsets(r *request, in changeInput, earlier any) (*changePlan, err
 	if err != nil {
 		return nil, blameField("topics", err)
 	}
+	at, isTime := cmp.Or(o.To, new(admin.End())).Instant()
 	// A confirmation commits the offsets of the preview, although the latest offsets of a busy topic have moved. If
 	// retention has removed one of them, PlanReset clamps it, and the preview is stale.
 	if pinned, ok := earlier.(kadm.Offsets); ok {
@@ -137,6 +138,9 @@ func planResetOffsets(r *request, in changeInput, earlier any) (*changePlan, err
 		return nil, err
 	}
 	plan := &changePlan{Resource: "group " + id, Command: r.changeCommand("gregor groups reset", append([]string{id}, o.Topics...), flag, "--execute")}
+	if isTime {
+		plan.Facts = []changeFact{{Name: "Time", Value: at.UTC().Format(recordTimeLayout + " UTC")}}
+	}
 	offsets := kadm.Offsets{}
 	var skipped, repeated int64
 	var clamped []string

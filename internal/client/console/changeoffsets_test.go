@@ -37,15 +37,20 @@ func TestChangeResetOffsets(t *testing.T) {
 			{"offset", "7", "orders:1", "orders:1 --to=7", []int64{3, 7}},
 			{"offset", "9223372036854775807", "orders:0, 1", "orders:0,1 --to=9223372036854775807", []int64{10, 10}},
 			{"time", start.Add(4 * time.Minute).UTC().Format("2006-01-02 15:04"), "orders", "orders --to=1999-12-31T23:04:00Z", []int64{4, 4}},
+			{"time", "2000-01-01 8:06:00,000[Asia/Tokyo]", "orders", "orders --to=1999-12-31T23:06:00Z", []int64{6, 6}},
 			{"earliest", "", "", "--to=earliest", []int64{0, 0}},
 		} {
 			preview := f.post(target, changeFields("to", c.to, "value", c.value, "topics", c.topics)).shows("gregor groups reset billing " + c.flag + " --execute")
 			f.confirmChange(target, preview.changeDigest()).hasStatus(http.StatusOK).shows("of group billing.")
 			committed("billing", c.want...)
 		}
-		f.changeAudited(5, `resource="group billing" old="orders-0: 4; orders-1: 4" new="orders-0: 0; orders-1: 0"`)
+		f.changeAudited(6, `resource="group billing" old="orders-0: 6; orders-1: 6" new="orders-0: 0; orders-1: 0"`)
 
 		f.post(target, changeFields("to", "shift", "value", "99")).shows("2 of 2 new offsets are clamped", "orders-1 is clamped to 10, because offset 99 is past the log end")
+
+		f.post(target, changeFields("to", "time", "value", "2000-01-01 0:04[Europe/Berlin]")).shows("Time 1999-12-31 23:04:00.000 UTC")
+		f.changeRejects(target, "value", "occurs twice", "to", "time", "value", "1999-10-31 2:30[Europe/Berlin]")
+		f.page("messages?topic=orders&from=2000-01-01+0:08[Europe/Berlin]").shows("0@8").hides("0@7")
 
 		// A busy topic gets the offsets of the preview.
 		digest := f.post(target, changeFields("to", "latest")).shows("orders-0 0 10", "Skipped up to 20 records").changeDigest()

@@ -32,7 +32,7 @@ func changeRoutes() (routes []route) {
 		{path: "register-schema", section: "schemas", verb: "Register schema", form: registerForm, plan: inRegistry(planRegister), parents: parentsOfSubject},
 		{path: "delete-schema", section: "schemas", verb: "Delete schema", form: deleteSchemaForm, plan: inRegistry(planDeleteSchema), parents: parentsOfSubject, destructive: true},
 		{path: "set-compatibility", section: "schemas", verb: "Set compatibility", form: levelForm, plan: inRegistry(planLevel), parents: parentsOfSubject},
-		{path: "reset-offsets", section: "groups", verb: "Reset offsets", form: resetOffsetsForm, plan: planResetOffsets, parents: parentsOfGroup},
+		{path: "reset-offsets", section: "groups", verb: "Reset offsets", form: resetOffsetsForm, plan: planResetOffsets, times: true, parents: parentsOfGroup},
 		{path: "delete-group", section: "groups", verb: "Delete group", form: deleteGroupForm, plan: planDeleteGroup, parents: parentsOfGroup, destructive: true},
 		{path: "alter-broker", section: "./", verb: "Alter broker configs", form: alterBrokerForm, plan: planAlterBroker, help: addChosenConfig, parents: parentsOfBroker},
 		{path: "set-user", section: "users", verb: "Set password", form: setUserForm, plan: planSetUser},

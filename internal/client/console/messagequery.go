@@ -54,7 +54,7 @@ func (r *request) messageForm() (*messageForm, error) {
 		f.Order = "oldest"
 	}
 	f.query = search.Query{
-		Topic: name, Partitions: f.partitions(), From: f.position("from", f.From), To: f.position("to", f.To),
+		Topic: name, Partitions: f.partitions(), From: f.position("from", &f.From), To: f.position("to", &f.To),
 		Oldest:        f.choice("order", f.Order, "newest", "oldest"),
 		ReadCommitted: !f.choice("isolation", f.Isolation, "read_committed", "read_uncommitted"),
 		AssumeOrdered: f.choice("timestamps", f.Timestamps, "unordered", "ordered"),
@@ -110,16 +110,18 @@ func (f *messageForm) partitions() (list []int32) {
 	return slices.Compact(list)
 }
 
-// position parses an offset or a time. A time without a zone is in UTC. times.js adds the browser's zone.
-func (f *messageForm) position(name, text string) *admin.Position {
-	if text == "" {
+// position parses an offset or a time. A time without a zone is in UTC, but times.js adds the browser's zone. It replaces
+// a date with the resolved time, for the form and for links.
+func (f *messageForm) position(name string, text *string) *admin.Position {
+	if *text == "" {
 		return nil
 	}
-	p, err := admin.ParsePosition(strings.TrimSuffix(text, " UTC"), time.Now().UTC())
+	p, err := admin.ParsePosition(*text, time.Now().UTC())
 	if err != nil {
 		f.reject(name, err)
 		return nil
 	}
+	*text = cmp.Or(p.Resolved(), *text)
 	return &p
 }
 

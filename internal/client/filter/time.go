@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/client/typed"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // A time is a number with a unit. Two times are converted to one unit before they are compared or combined. A number
@@ -131,7 +132,7 @@ func (e *evaluation) textAsTime(v, other value) value {
 	return v
 }
 
-// parseTime returns a time in milliseconds. A time without a zone is in UTC.
+// parseTime returns a time in milliseconds. A time without a zone is in UTC, like the dates of schemas.
 func (e *evaluation) parseTime(kind typed.Kind, data []byte) (_ value, ok bool) {
 	if len(data) > timeLengthMax || !e.work(20*stepCost) {
 		return value{}, false
@@ -140,19 +141,25 @@ func (e *evaluation) parseTime(kind typed.Kind, data []byte) (_ value, ok bool) 
 		d, err := time.ParseDuration(string(data))
 		return e.timeValue(typed.Time{Kind: kind, Unit: time.Millisecond, Count: d.Milliseconds(), Nanos: int32(d % time.Millisecond)}), err == nil
 	}
-	layouts, years := []string{time.RFC3339, time.DateOnly, "2006-01-02T15:04:05", time.DateTime, "2006-01-02T15:04", "2006-01", "2006"}, 0
+	layouts, years := []string{"2006-01", "2006"}, 0
 	if kind == typed.TimeOfDay {
 		layouts, years = []string{time.TimeOnly, "15:04"}, 1970 // the parser's default is the year 0
 	} else {
 		kind = typed.Timestamp
+		if t, _, err := human.ParseTime(string(data), time.UTC); err == nil {
+			return e.milliseconds(kind, t), true
+		}
 	}
 	for _, layout := range layouts {
 		if t, err := time.Parse(layout, string(data)); err == nil {
-			t = t.AddDate(years, 0, 0)
-			return e.timeValue(typed.Time{Kind: kind, Unit: time.Millisecond, Count: t.UnixMilli(), Nanos: int32(t.Nanosecond() % 1e6)}), true
+			return e.milliseconds(kind, t.AddDate(years, 0, 0)), true
 		}
 	}
 	return value{}, false
+}
+
+func (e *evaluation) milliseconds(kind typed.Kind, t time.Time) value {
+	return e.timeValue(typed.Time{Kind: kind, Unit: time.Millisecond, Count: t.UnixMilli(), Nanos: int32(t.Nanosecond() % 1e6)})
 }
 
 // date returns a point in time in milliseconds since the epoch, like the timestamp.

@@ -1,8 +1,9 @@
-// The server writes and reads times in UTC. This module shows them in the browser's time zone, and adds that zone's offset to the
-// times that the user enters, so that a URL means the same to everyone who opens it.
+// The server writes times in UTC. This module shows them in the browser's time zone, and adds that zone's name to the dates that
+// the user enters. Only the server parses those, and it returns them in RFC 3339.
 
 const utcTime = /\b(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d)(\.\d{3})? UTC/g;
-const enteredTime = /^(\d{4}-\d\d-\d\d)(?:[ T](\d\d:\d\d)(:\d\d(?:\.\d{1,3})?)?)? ?(?:(Z|UTC)|(?:UTC)?([+-])(\d\d?)(?::(\d\d))?)?$/;
+const resolvedTime = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,3})?(Z|[+-]\d\d:\d\d)$/;
+const zoneName = Intl.DateTimeFormat().resolvedOptions().timeZone;
 
 const calendarIcon = `<svg viewBox="0 0 16 16" aria-hidden="true"><path d="M2.5 3.5h11v10h-11zM2.5 6.5h11M5.5 1.5v3M10.5 1.5v3"/></svg>`;
 
@@ -21,7 +22,6 @@ function local(instant) {
     date: text.slice(0, -14),
     clock: text.slice(-13, -5),
     fraction: text.slice(-5, -1),
-    offset: `${sign}${twoDigits(hours)}:${twoDigits(minutes)}`,
     zone: east === 0 ? "UTC" : `UTC${sign}${hours}${minutes ? `:${twoDigits(minutes)}` : ""}`,
   };
 }
@@ -67,23 +67,26 @@ export function localizeTimes(root) {
       .replace(/\d\d:\d\d(:\d\d)?/, (clock) => t.clock.slice(0, clock.length))
       .replace("UTC", t.zone);
   }
-  for (const name of root.querySelectorAll("[data-zone]")) name.textContent = Intl.DateTimeFormat().resolvedOptions().timeZone;
+  for (const name of root.querySelectorAll("[data-zone]")) name.textContent = zoneName;
 }
 
 /**
- * Returns a time in RFC 3339. It returns other text, such as an offset or an age, unchanged.
+ * Adds the browser's zone to a text that starts like a date. It returns other text, such as an offset or an age, unchanged.
  * @param {string} text
- * @param {string} [assumed] The offset of a time that has none. By default it is that of the browser's zone at that time.
  */
-function withOffset(text, assumed) {
-  const match = enteredTime.exec(text.trim());
-  if (!match) return text;
-  const [, date, clock = "00:00", seconds = ":00", utc, sign, hours, minutes = "00"] = match;
-  const time = `${date}T${clock}${seconds}`;
-  if (utc) return `${time}Z`;
-  if (sign) return `${time}${sign}${twoDigits(hours)}:${minutes}`;
-  const instant = new Date(time);
-  return Number.isNaN(instant.getTime()) ? text : time + (assumed ?? local(instant).offset);
+function withZone(text) {
+  return /^\s*\d{4}-[^[]*$/.test(text) ? `${text.trim()}[${zoneName}]` : text;
+}
+
+/**
+ * Reports whether the browser's clock shows the time of an instant twice, because it is turned back.
+ * @param {Date} instant
+ */
+function occursTwice(instant) {
+  /** @param {number} minutes */
+  const offsetAfter = (minutes) => new Date(instant.getTime() + minutes * 60000).getTimezoneOffset();
+  const turnedBack = offsetAfter(24 * 60) - offsetAfter(-24 * 60);
+  return turnedBack > 0 && offsetAfter(-turnedBack) !== offsetAfter(turnedBack);
 }
 
 /**
@@ -91,13 +94,12 @@ function withOffset(text, assumed) {
  * @param {string} text
  */
 function asEntered(text) {
-  const exact = withOffset(text, "Z");
-  const instant = new Date(exact);
-  const dayExists = () => new Date(exact.slice(0, 10)).toISOString().startsWith(exact.slice(0, 10)); // Date accepts February 30
-  if (!enteredTime.test(text.trim()) || Number.isNaN(instant.getTime()) || !dayExists()) return text;
+  const instant = new Date(text);
+  const dayExists = () => new Date(text.slice(0, 10)).toISOString().startsWith(text.slice(0, 10)); // Date accepts February 30
+  if (!resolvedTime.test(text) || Number.isNaN(instant.getTime()) || !dayExists()) return text.replace(`[${zoneName}]`, "");
   const t = local(instant);
   const short = `${t.date} ${t.clock}${t.fraction}`.replace(/(:00)?\.000$/, "");
-  return new Date(withOffset(short)).getTime() === instant.getTime() ? short : `${short} ${t.zone}`;
+  return occursTwice(instant) ? `${short} ${t.zone}` : short;
 }
 
 /**
@@ -107,13 +109,13 @@ function asEntered(text) {
  */
 export function enterLocalTimes(field) {
   field.defaultValue = asEntered(field.defaultValue);
-  field.form?.addEventListener("formdata", ({ formData }) => formData.set(field.name, withOffset(field.value)));
+  field.form?.addEventListener("formdata", ({ formData }) => formData.set(field.name, withZone(field.value)));
 
   const picker = Object.assign(document.createElement("input"), { type: "datetime-local", tabIndex: -1, ariaHidden: "true" });
   const button = Object.assign(document.createElement("button"), { type: "button", innerHTML: calendarIcon });
   button.ariaLabel = button.title = "Pick a date and time";
   button.addEventListener("click", () => {
-    picker.value = withOffset(field.value).slice(0, "2026-11-30T08:00".length); // the browser drops other text
+    picker.value = field.value.replace(" ", "T").slice(0, "2026-11-30T08:00".length); // the browser drops other text
     picker.showPicker();
   });
   picker.addEventListener("input", () => {
