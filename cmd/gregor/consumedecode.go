@@ -56,6 +56,12 @@ func (f *decodingFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.expression, "filter", "", "print only records that satisfy this `expression`, such as 'value.total > 100'")
 	flags.StringVar(&f.pattern, "grep", "", "print only records whose key, value or header (as name=value) matches this regular `expression`")
+	f.addFormats(cmd)
+}
+
+// addFormats adds only the flags that decode.
+func (f *decodingFlags) addFormats(cmd *cobra.Command) {
+	flags := cmd.Flags()
 	flags.BoolVar(&f.readable, "readable", false, "decode, and print dates, times, decimals and union branches for people; the default with --decode on a terminal")
 	flags.BoolVar(&f.decode, "decode", false, "print keys and values in their decoded form; on a terminal, the default for those with a schema ID")
 	flags.StringVar(&f.keyFormat, "key-format", "auto", "`format` of the keys; see --value-format")

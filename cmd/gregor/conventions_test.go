@@ -267,7 +267,7 @@ func exampleCluster(t *testing.T) (password, httpAddress string) {
 	t.Setenv("GREGOR_PROFILE_DIR", t.TempDir())
 	mustRun(t, "", "topics create compacted -c cleanup.policy=compact")
 	for _, line := range []string{
-		"topics create orders refunds greetings -p 6", "produce orders -p 0", "users add alice --password-file " + password, "acls add alice write topic:orders",
+		"produce compacted --key alice", "topics create orders refunds greetings -p 6", "produce orders -p 0", "users add alice --password-file " + password, "acls add alice write topic:orders",
 		"groups reset billing orders refunds --to 0 --execute", "groups reset old-billing orders --to 0 --execute",
 		"quotas set ip:10.0.0.7 connection_creation_rate=5", "profiles add staging -b localhost",
 	} {
@@ -301,6 +301,7 @@ func TestStructuredOutputParses(t *testing.T) {
 		"schemas copy": "--from " + os.Getenv("EXAMPLE_REGISTRY"), "mirror create": "old --from 127.0.0.1:1 --topics (",
 	}
 	instead["schemas preflight"] = instead["schemas copy"]
+	instead["keys get"], instead["keys erase"] = "compacted alice", "compacted alice"
 	instead["repair"] = filepath.Dir(dir)
 	exitCodes := map[string]int{
 		"tier rebuild":   1, // its output lists the broker without a tier as a problem

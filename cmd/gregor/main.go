@@ -69,6 +69,7 @@ func rootCommand() *cobra.Command {
 		exportCommand(),
 		produceCommand(),
 		consumeCommand(),
+		keysCommand(),
 		schemasCommand(),
 		consoleCommand(),
 		benchCommand(),
@@ -146,7 +147,7 @@ Troubleshooting:
 func groupCommands(root *cobra.Command) {
 	for _, group := range []struct{ title, names string }{
 		{"Run a broker:", "serve run launch config"},
-		{"Topics, records and groups:", "topics produce consume groups schemas transactions console"},
+		{"Topics, records and groups:", "topics produce consume keys groups schemas transactions console"},
 		{"Cluster administration:", "cluster configs apply export features log-dirs tier"},
 		{"Security:", "users acls tokens quotas certs"},
 		{"Diagnosis:", "health explain check dump bench support-bundle"},

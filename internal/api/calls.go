@@ -41,6 +41,7 @@ func clusterCalls() []clusterCall {
 		{tag: extension.MirrorTag, needs: perRequest, serve: withJSON((*Server).serveMirror), command: true},
 		{tag: extension.UndeleteTag, needs: perRequest, serve: withJSON((*Server).serveDeleted), command: true},
 		{tag: extension.HoldsTag, needs: perRequest, serve: withJSON((*Server).serveHolds), command: true},
+		{tag: extension.EraseKeyTag, needs: perRequest, serve: withJSON((*Server).serveEraseKey), command: true},
 		{tag: extension.DiagnosticsTag, needs: perRequest, serve: (*Server).serveDiagnostics, onController: true},
 		{tag: extension.ReadableSubjectsTag, needs: perRequest, serve: (*Server).serveReadableSubjects},
 		{tag: extension.GroupViewTag, needs: acl.ClusterAction, serve: (*Server).serveGroupView},

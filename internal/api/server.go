@@ -99,6 +99,9 @@ type Deps struct {
 
 	Inspector *inspect.Inspector // describes partitions for the console and gregor explain; may be nil
 
+	// EraseKey is cleaner.Manager.EraseKey. It may be nil.
+	EraseKey func(ctx context.Context, p topic.Partition, key []byte, until int64) error
+
 	// FollowMemory calls set with gregor.request.max.memory.bytes and the memory for conversions, now and whenever they
 	// change. If it is nil, the defaults apply.
 	FollowMemory func(set func(oneRequest, conversion int64))

@@ -86,6 +86,7 @@ func (b *Broker) newAPI() *api.Server {
 		NodePassword: b.channels.NodePassword,
 
 		Holds:      b.serveHolds,
+		EraseKey:   b.cleaner.EraseKey,
 		Health:     b.describeHealth,
 		TimeSeries: b.sampler.Report,
 		SyncTimes:  b.syncTimes,

@@ -82,6 +82,11 @@ func (r Retention) Deletes() bool { return r.has(deletePolicy) }
 // Compacts reports whether the topic is known to be compacted.
 func (r Retention) Compacts() bool { return r.has(compactPolicy) }
 
+// Strategy returns which record of a key compaction keeps, and the header with the version for the strategy header.
+func (r Retention) Strategy() (strategy, header string) {
+	return r["gregor.compaction.strategy"], r["gregor.compaction.strategy.header"]
+}
+
 func (r Retention) has(policy string) bool {
 	items, _ := parseList(r[policyKey])
 	return slices.Contains(items, policy)
