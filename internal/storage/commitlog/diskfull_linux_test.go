@@ -59,5 +59,6 @@ func TestFullDisk(t *testing.T) {
 	if _, err := l.DeleteOldSegments(hold.Unchecked(), time.Now()); err != nil {
 		t.Error(err)
 	}
+	later.run() // Close needs room for the indexes if the appends have filled the disk before they were written
 	must(t, l.Close())
 }
