@@ -65,6 +65,7 @@ func extensionRows() []extensionRow {
 		{kmsg.DescribeCluster, extension.UndeleteTag, deleted + `"survey-records"}`, onlyRoot},
 		{kmsg.DescribeCluster, extension.UndeleteTag, deleted + `"survey-settings"}`, onlyRoot},
 		{kmsg.DescribeCluster, extension.UndeleteTag, deleted + `"confirm-change"}`, onlyRoot},
+		{kmsg.DescribeCluster, extension.EraseKeyTag, `{"topic":"orders"}`, topicOwners},
 		{kmsg.DescribeCluster, extension.HoldsTag, `{}`, clusterViewers},
 		{kmsg.DescribeCluster, extension.HoldsTag, `{"accept":["none"]}`, operators},
 		{kmsg.DescribeProducers, extension.LogViewTag, `{}`, topicOwners},
