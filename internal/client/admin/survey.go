@@ -56,9 +56,6 @@ func (c *Client) survey(ctx context.Context, inquiries ...inquiry) (*clusterStat
 	}
 	requests.Go(func() { s.fenced, _ = c.fencedBrokers(limited) }) // Kafka lists them only since version 4.0
 	requests.Wait()
-	if Unauthenticated(s.quorumErr) { // only the quorum is asked on new connections, which a changed password cannot open
-		return nil, s.quorumErr
-	}
 	if uncheckedErr == nil {
 		s.hidden = hidden
 	}

@@ -197,6 +197,6 @@ func TestChangedPasswordIsNoLostQuorum(t *testing.T) {
 		f.page("").shows("1 of 1 online")
 		f.setPassword("admin", "new")
 		time.Sleep(10 * time.Second)
-		f.get("").hides("gregor cluster recover", "no active controller").shows("SASL")
+		f.get("").hides("gregor cluster recover", "no active controller").shows("reject this client's credentials")
 	})
 }

@@ -80,11 +80,11 @@ var (
 	// probe until you unregister it.
 	ProbeFailed = define("probe-failed", Replication, Warning)
 
-	// The user lacks the permissions for a check.
+	// The user lacks the permissions for a check, or the brokers no longer accept its password.
 	//
 	// By itself: It does not end.
 	//
-	// What to do: Grant [the permissions](monitoring.md#probe-the-brokers) that the message names.
+	// What to do: Grant [the permissions](monitoring.md#probe-the-brokers) that the message names, or use the new password.
 	Unauthorized = define("unauthorized", Security, Warning)
 
 	// A node of another release has reported a problem without a known code.

@@ -75,7 +75,7 @@ func TestHealthAsNodesFail(t *testing.T) {
 		f.cluster.Node(3).Kill()
 		time.Sleep(30 * time.Second)
 		f.equal(f.problemKinds(), []admin.ProblemKind{admin.OfflineBroker, admin.LaggingVoter, admin.Offline, admin.UnderReplicated})
-		f.equal(f.describeCluster().Nodes[2], admin.Node{ID: 3, Quorum: admin.Voter, Replicas: 2})
+		f.equal(f.describeCluster().Nodes[2], admin.Node{ID: 3, Quorum: admin.Voter, Replicas: 2, Fenced: true})
 		f.fails(errorOf(f.admin.PlanRebalance(f.Context())), nil, "broker 3 has replicas but is offline")
 
 		// Without a quorum, broker 2 cannot be fenced, so it is still listed but does not respond. Broker 1 does respond.

@@ -55,7 +55,7 @@ func TestDescribeGroupLag(t *testing.T) {
 			{Topic: "t", Partition: 0, Committed: 2, End: 5, Lag: 3, LagSeconds: 58}, {Topic: "t", Partition: 1},
 		}, Totals: &admin.GroupTotals{Partitions: 2, Lag: 3, LagSeconds: 58}})
 
-		// A partition without a committed offset is described, but a reset of the whole group leaves it out.
+		// A partition without a committed offset is described, and a reset of the whole group includes it.
 		f.commit("partial", "t:1", f.to("end"))
 		g := f.describeGroup("partial")
 		f.equal(g.Partitions, []*admin.GroupPartition{
@@ -64,7 +64,7 @@ func TestDescribeGroupLag(t *testing.T) {
 		f.equal(g.Totals, &admin.GroupTotals{Partitions: 2, LagAccuracy: admin.LowerBound, LagSecondsAccuracy: admin.LowerBound, Uncommitted: 1, UncommittedOffsets: 5})
 		plan, err := f.admin.PlanReset(f.Context(), "partial", f.to("end"))
 		f.must(err)
-		f.equal(plan.Changes, []admin.OffsetChange{{Topic: "t", Partition: 1}})
+		f.equal(plan.Changes, []admin.OffsetChange{{Topic: "t", From: admin.Unknown, To: 5}, {Topic: "t", Partition: 1}})
 	})
 }
 

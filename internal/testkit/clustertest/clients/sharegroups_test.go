@@ -97,7 +97,7 @@ func TestStreamsGroup(t *testing.T) {
 		f.commit("app", "in:0", admin.ResetOptions{To: &admin.Position{}})
 		plan, err := f.admin.PlanReset(ctx, "app", admin.ResetOptions{To: new(admin.End())})
 		f.must(err)
-		f.equal(plan.Changes, []admin.OffsetChange{{Topic: "in", To: 1}})
+		f.equal(plan.Changes, []admin.OffsetChange{{Topic: "in", To: 1}, {Topic: "in", Partition: 1, From: admin.Unknown}})
 		deleted, err := f.admin.DeleteOffsets(ctx, "app", "in")
 		f.must(err)
 		f.equal(deleted, []topic.Partition{{Topic: "in"}})
