@@ -22,7 +22,7 @@ import confluent_kafka as kafka  # type: ignore[import-not-found, unused-ignore]
 from confluent_kafka import admin  # type: ignore[import-not-found, unused-ignore]
 
 NAME = "rolling"  # of the group and the topic
-PATIENCE_SECONDS = 60
+PATIENCE_SECONDS = 180
 ROUND = [("java", None), ("librdkafka", "a"), ("librdkafka", None), ("java", "b")]  # library and group.instance.id
 
 

@@ -39,6 +39,10 @@ var (
 // unreachable. Clients treat Kafka's GROUP_ID_NOT_FOUND as fatal.
 var errGroupGone = fmt.Errorf("%w: its group no longer exists", ErrUnknownMemberID)
 
+// errConverted makes a client repeat a JoinGroup that was waiting when its group was upgraded. librdkafka passes Kafka's
+// REBALANCE_IN_PROGRESS on to the application as an error.
+var errConverted = fmt.Errorf("%w: the group was upgraded to the consumer protocol", coordinator.ErrLoading)
+
 // errProtocolsUnknown makes a client repeat its JoinGroup after a backoff.
 var errProtocolsUnknown = fmt.Errorf("%w: the protocols of the group's members are not known yet", coordinator.ErrLoading)
 

@@ -69,9 +69,11 @@ func (m *member) upgraded(protocol string, img *metadata.Image) (consumer.Classi
 	}}, err
 }
 
-// endClassic clears the classic state of a group. Waiting requests fail with ErrRebalanceInProgress, so that their
-// members rejoin.
+// endClassic clears the classic state of a group. Waiting requests fail, so that their members rejoin.
 func (s *Shard) endClassic(g *group) {
+	for _, m := range g.members {
+		m.respondToJoin(joinFailure(m.id, errConverted))
+	}
 	g.failWaiting(ErrRebalanceInProgress)
 	s.dropMembers(g)
 	g.classic = newClassic()
