@@ -104,6 +104,8 @@ func newModel(h *harness, seed uint64) *model {
 	m.losesPower = m.oneIn(3)
 	m.version = m.anyVersion()
 	m.p = h.begin(maxProducerEpoch - int16(m.rng.IntN(16)))
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	h.synced = len(h.batches)
 	return m
 }
@@ -271,7 +273,9 @@ func (m *model) disturb() {
 		case n < 15:
 			m.depose()
 		case n < 20:
+			m.mu.Lock()
 			m.level = int16(m.rng.IntN(3))
+			m.mu.Unlock()
 			m.record("transaction.version is %d", m.level)
 		case n < 45:
 			m.deliverLate()

@@ -57,13 +57,19 @@ func withHarness(t *testing.T, test func(*harness)) {
 func newHarness(t *testing.T) *harness {
 	h := &harness{t: t, level: 2}
 	h.Coordinator = New(Options{
-		Log: h, WriteMarkers: h.writeMarkers, Partitions: func() int32 { return 1 }, Level: func() int16 { return h.level },
+		Log: h, WriteMarkers: h.writeMarkers, Partitions: func() int32 { return 1 }, Level: h.currentLevel,
 		Sync: h.sync, Tail: func(int32) Tail { return h.tail }, HasPartition: func(p topic.Partition) bool { return p.Topic != "deleted" },
 		NewProducerID: h.newID, ReadsTags: func() bool { return true },
 		MaxTimeout: time.Hour, Expiration: 24 * time.Hour, OverdueDelay: 5 * time.Second, ConcurrentWait: 100 * time.Millisecond, Logger: slog.New(slog.DiscardHandler),
 	})
 	t.Cleanup(h.Close)
 	return h
+}
+
+func (h *harness) currentLevel() int16 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.level
 }
 
 var errNoController = errors.New("no producer IDs available")
