@@ -145,6 +145,7 @@ func TestInitAfterLoss(t *testing.T) {
 
 func TestAbortIsSyncedFirst(t *testing.T) {
 	withHarness(t, func(h *harness) {
+		synctest.Wait()
 		h.syncGate = make(chan struct{})
 		p := h.begin(5)
 		h.want([]any{h.add(p), h.end(p, true, 0), len(h.markersAfter(time.Second)), h.add(p)}, []any{nil, p, 1, nil})
@@ -175,6 +176,7 @@ func TestCommitOfVersion1IsSyncedInTheBackground(t *testing.T) {
 	withHarness(t, func(h *harness) {
 		p := h.begin(5)
 		h.want(h.Add(h.t.Context(), &AddRequest{ID: "x", Producer: p, Partitions: partitions, Version: 1})[0], nil)
+		synctest.Wait()
 		h.syncGate = make(chan struct{})
 		h.end(p, true, 1)
 		h.markersAfter(time.Second)
