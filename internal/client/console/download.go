@@ -2,7 +2,6 @@ package console
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -25,19 +24,19 @@ type downloadFormat struct {
 	extension, contentType string
 	header                 []byte
 
-	record     func(*messageForm, context.Context, []byte, *kgo.Record) []byte
+	record     func(*download, []byte, *kgo.Record) []byte
 	incomplete func(reason string) []byte // the last line of a file that lacks records
 }
 
 func downloadFormatOf(f *messageForm, name string) (downloadFormat, error) {
 	switch name {
 	case "", "jsonl", formatJSON:
-		return downloadFormat{".jsonl", "application/jsonl", nil, (*messageForm).appendRestorableJSON, func(reason string) []byte {
+		return downloadFormat{".jsonl", "application/jsonl", nil, (*download).appendRestorableJSON, func(reason string) []byte {
 			text, _ := json.Marshal(reason) // a string always has a JSON form
 			return fmt.Appendf(nil, "{\"incomplete\":true,\"error\":%s}\n", text)
 		}}, nil
 	case "csv":
-		return downloadFormat{".csv", "text/csv; charset=utf-8; header=present", f.csvHeader(), (*messageForm).appendCSV, func(reason string) []byte {
+		return downloadFormat{".csv", "text/csv; charset=utf-8; header=present", f.csvHeader(), (*download).appendCSV, func(reason string) []byte {
 			return append(appendCSVCell(nil, "INCOMPLETE DOWNLOAD: "+reason), "\r\n"...) // strict parsers reject the short row
 		}}, nil
 	}
@@ -45,14 +44,14 @@ func downloadFormatOf(f *messageForm, name string) (downloadFormat, error) {
 }
 
 // appendRestorableJSON appends a record as a line that `gregor produce --json` reads back.
-func (f *messageForm) appendRestorableJSON(ctx context.Context, dst []byte, r *kgo.Record) []byte {
-	key, value := f.decoder.Record(ctx, r)
+func (d *download) appendRestorableJSON(dst []byte, r *kgo.Record) []byte {
+	key, value := d.decoder.Record(d.r.ctx, r)
 	return search.AppendRestorableJSON(dst, r, key, value)
 }
 
 // downloadMessages streams all records of a search.
 //
-// A file that lacks records ends with a line that says why. Its name also says so, if that is known when the download
+// A file that lacks records or fields ends with a line that says why. Its name also says so, if that is known when the download
 // starts. If the search cannot reach the end of its range, the connection is aborted after that line, so that browsers
 // and curl report a failure.
 func downloadMessages(r *request) (*page, error) {
@@ -69,11 +68,12 @@ func downloadMessages(r *request) (*page, error) {
 		return nil, err
 	}
 	defer release()
-	d := &download{searchState: searchState{r: r, query: f.query, decoder: f.decoder}, form: f, format: format}
+	d := &download{searchState: searchState{r: r, query: f.query, decoder: f.decoder}, form: f, format: format, buffer: format.header}
 	records, err := d.step(searchMoment)
 	if err != nil {
 		return nil, err
 	}
+	records = d.encode(records)
 	if d.missed() != "" || d.Stuck() {
 		format.extension = "-INCOMPLETE" + format.extension
 	}
@@ -96,11 +96,12 @@ func downloadMessages(r *request) (*page, error) {
 // A download is a search that is written to a file.
 type download struct {
 	searchState
-	form    *messageForm
-	format  downloadFormat
-	written int64 // records
+	form   *messageForm
+	format downloadFormat
+	buffer []byte // not sent yet
 
-	firstGap, firstFailure string
+	written, undecoded                     int64 // records
+	firstGap, firstFailure, firstUndecoded string
 }
 
 // step returns the next records.
@@ -117,23 +118,25 @@ func (d *download) step(limit time.Duration) ([]*kgo.Record, error) {
 	return result.Records, nil
 }
 
-// copy sends the records of the first step, and those of all further ones. It returns nil at the end of the range.
+// encode fills the buffer, and returns the records that did not fit.
+func (d *download) encode(records []*kgo.Record) []*kgo.Record {
+	for ; len(records) > 0 && len(d.buffer) < downloadChunk; records = records[1:] {
+		d.buffer = d.format.record(d, d.buffer, records[0])
+		d.written++
+	}
+	return records
+}
+
+// copy sends the rest of the first step, and the records of all further ones. It returns nil at the end of the range.
 func (d *download) copy(records []*kgo.Record) (err error) {
-	buffer := d.format.header
 	for start := time.Now(); err == nil; records, err = d.step(4 * searchMoment) {
-		for _, record := range records {
-			d.written++
-			if buffer = d.format.record(d.form, d.r.ctx, buffer, record); len(buffer) >= downloadChunk {
-				if err := cmp.Or(d.r.send(buffer), d.r.ctx.Err()); err != nil { // a slow browser must not outlast its session
-					return err
-				}
-				buffer = buffer[:0]
+		for more := true; more; more = len(records) > 0 {
+			records = d.encode(records)
+			if err := cmp.Or(d.r.send(d.buffer), d.r.ctx.Err()); err != nil { // a slow browser must not outlast its session
+				return err
 			}
+			d.buffer = d.buffer[:0]
 		}
-		if err := d.r.send(buffer); err != nil {
-			return err
-		}
-		buffer = buffer[:0]
 		switch {
 		case d.Finished:
 			return nil
@@ -161,6 +164,9 @@ func (d *download) missed() string {
 			what = "decoding"
 		}
 		reasons = append(reasons, fmt.Sprintf("%s failed for %s (first: %s)", what, plural(d.Failed, "record"), shorten(1000, d.firstFailure)))
+	}
+	if d.undecoded > 0 {
+		reasons = append(reasons, fmt.Sprintf("%s could not be decoded (first: %s)", plural(d.undecoded, "record"), shorten(1000, d.firstUndecoded)))
 	}
 	return strings.Join(reasons, "; ")
 }

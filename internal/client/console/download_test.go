@@ -10,7 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-kafka/gregor/internal/client/decode"
 )
 
 func (f *fixture) downloadCSV(query string) [][]string {
@@ -55,6 +58,34 @@ func TestDownload(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestCSVWhileRegistryFails(t *testing.T) {
+	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusInternalServerError)
+	}))
+	defer registry.Close()
+	catalog, err := decode.Open(decode.Sources{RegistryURL: registry.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f, _ := loopbackFixture(t)
+	f.open(func(o *Options) { o.Schemas = catalog })
+	_, err = kadm.NewClient(f.client()).CreateTopic(f.Context(), 1, 1, nil, "orders")
+	f.must(err)
+	f.produce(&kgo.Record{Topic: "orders", Value: []byte(`{"n":1}`)}, &kgo.Record{Topic: "orders", Value: []byte("\x00\x00\x00\x00\x01\x02")})
+	r := f.page("download?topic=orders&format=csv&columns=value.n")
+	const want = `"INCOMPLETE DOWNLOAD: 1 record could not be decoded (first: partition 0 offset 1: cannot get schema 1 from the registry`
+	if last := lastDownloadLine(r.body); !strings.HasPrefix(last, want) {
+		f.Errorf("the last line is %s", last)
+	}
+	if got := r.header.Get("Content-Disposition"); !strings.Contains(got, "orders-INCOMPLETE.csv") {
+		f.Errorf("Content-Disposition: %s", got)
+	}
+	// JSON lines have the bytes and the reason in each record, and stay fit for gregor produce.
+	if last := lastDownloadLine(f.page("download?topic=orders&order=oldest").body); !strings.Contains(last, `"valueError":"cannot get schema 1`) {
+		f.Errorf("the last line is %s", last)
+	}
 }
 
 func lastDownloadLine(body string) string {

@@ -62,11 +62,7 @@ func (r *request) columnChoices(f *messageForm, list []*kgo.Record) (choices []c
 		shown = append(shown, field.Name)
 	}
 	add := func(name string, columns []string) {
-		// An absent parameter would mean the remembered columns, so an empty one is kept.
 		url := r.urlWith("columns", strings.Join(columns, ", "))
-		if len(columns) == 0 {
-			url += "&columns="
-		}
 		choices = append(choices, columnChoice{name, url, len(columns) < len(shown)})
 	}
 	for i, name := range shown {

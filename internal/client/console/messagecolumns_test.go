@@ -1,7 +1,6 @@
 package console
 
 import (
-	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
@@ -42,53 +41,22 @@ func TestMessagesColumns(t *testing.T) {
 	})
 }
 
-func TestMessagesRememberFormats(t *testing.T) {
+func TestViewDependsOnlyOnURL(t *testing.T) {
 	withConsole(t, 1, "", func(f *fixture) {
-		for _, name := range []string{"numbers", "other"} {
-			f.createTopic(name, 1)
-			f.produce(&kgo.Record{Topic: name, Key: []byte("ab"), Value: []byte(`{"n":7}`)})
+		f.createTopic("orders", 3)
+		f.produceOrders(0, 8)
+		record := f.page("record?topic=orders&partition=0&offset=0&value-format=bytes")
+		if cookie := record.header.Get("Set-Cookie"); cookie != "" {
+			f.Errorf("the page sets the cookie %s", cookie)
 		}
-		var memory *http.Cookie
-		visit := func(target string) response {
-			f.Helper()
-			time.Sleep(time.Second) // for the rate limit
-			request := f.request(http.MethodGet, target, nil)
-			if memory != nil {
-				request.AddCookie(memory)
-			}
-			r := f.do(request)
-			if r.header.Get("Set-Cookie") != "" {
-				memory = r.cookie()
-			}
-			return r
-		}
-		visit("messages?topic=numbers&key-format=int16&columns=value.n").shows("24930 7")
-		visit("messages?topic=numbers&key-format=int32&from=soon").hasStatus(http.StatusBadRequest)
-		visit("record?topic=numbers&partition=0&offset=0").shows("24930")
-		visit("messages?topic=other").shows("0@0 ab")
-		list := visit("messages?topic=numbers").shows("24930 7")
-		visit(messageLink(list.body, `href="([^"]*)">Download JSON lines`)).shows(`"key":24930`)
-		visit("download?topic=numbers").shows(`"key":"ab"`)
-		visit("messages?topic=numbers&format=json").shows(`"key":"ab"`)
-		if stream := messageLink(visit("tail?topic=numbers").body, messageEventsURL); !strings.Contains(stream, "key-format=int16") {
-			f.Errorf("%s lacks the format", stream)
-		}
+		paid := "&filter=" + url.QueryEscape(`value.status == "paid"`)
+		f.page(messageLink(record.body, `href="(messages[^"]*)"`) + paid).shows("Complete 2 matches").hides("The search reads")
+		f.page("messages?topic=orders&value-format=bytes" + paid).shows("The search reads values as bytes")
 
-		visit(messageLink(list.body, `href="([^"]*)">Remove value.n`))
-		visit("messages?topic=numbers").shows("Key Value", "24930")
-		visit("messages?topic=numbers&key-format=auto")
-		visit("messages?topic=numbers").shows("0@0 ab")
-
-		memory.Value = "%|topic=numbers&key-format=avro%3ARemoved&columns=%21"
-		visit("messages?topic=numbers").hasStatus(http.StatusOK).shows("0@0 ab")
-
-		memory.Value = ""
-		for i := 0; len(memory.Value) < memoryBytesMax-10; i++ {
-			memory.Value += fmt.Sprintf("topic=t%d&key-format=int|", i)
-		}
-		visit("messages?topic=numbers&key-format=int16")
-		if len(memory.Value) > memoryBytesMax || !strings.HasPrefix(memory.Value, "key-format=int16&topic=numbers|topic=t0&") {
-			f.Errorf("the cookie is %s", memory.Value)
+		const view = "topic=orders&key-format=text&columns=value.status"
+		tail := f.page(messageLink(f.page("messages?"+view).body, `href="([^"]*)"[^>]*>Live tail`)).shows("Key value.status Value")
+		if back := messageLink(tail.body, `href="([^"]*)"[^>]*>Messages`); back != "messages?"+view {
+			f.Errorf("the tab leads back to %s", back)
 		}
 	})
 }

@@ -1,7 +1,7 @@
 package console
 
 import (
-	"context"
+	"cmp"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
@@ -32,13 +32,19 @@ func (f *messageForm) csvHeader() []byte {
 	return append(header, "\r\n"...)
 }
 
-// appendCSV appends a record as one row of csvHeader. Data that is not decoded is hexadecimal, and its fields are empty.
-func (f *messageForm) appendCSV(ctx context.Context, dst []byte, r *kgo.Record) []byte {
+// appendCSV appends a record as one row of csvHeader. Data that cannot be decoded is hexadecimal, and its fields are empty.
+// The row has no place for the reason, so the download counts it as missed.
+func (d *download) appendCSV(dst []byte, r *kgo.Record) []byte {
+	f := d.form
 	dst = fmt.Appendf(appendCSVCell(dst, r.Topic), ",%d,%d,", r.Partition, r.Offset)
 	if r.Timestamp.UnixMilli() >= 0 {
 		dst = r.Timestamp.UTC().AppendFormat(dst, "2006-01-02T15:04:05.000Z")
 	}
-	key, value := f.decoder.Record(ctx, r)
+	key, value := f.decoder.Record(d.r.ctx, r)
+	if reason := cmp.Or(value.Error, key.Error); reason != "" {
+		d.undecoded++
+		d.firstUndecoded = cmp.Or(d.firstUndecoded, fmt.Sprintf("partition %d offset %d: %s", r.Partition, r.Offset, reason))
+	}
 	for _, v := range []decode.Result{key, value} {
 		dst = appendCSVCell(append(dst, ','), csvText(v))
 		dst = append(append(dst, ','), v.Format...)

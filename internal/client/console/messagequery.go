@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"errors"
 	"net/http"
 	"slices"
 	"strconv"
@@ -18,6 +19,7 @@ import (
 type messageForm struct {
 	Topic, Substring, Filter string
 	Partition, From, To      string
+	Offsets                  string // see search.Ranges
 	Order, Isolation         string
 	Timestamps               string
 	Key, Value               formatChoice
@@ -42,11 +44,10 @@ func (r *request) messageForm() (*messageForm, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.recall(name)
 	trimmed := func(name string) string { return strings.TrimSpace(r.param(name)) }
 	f := &messageForm{
 		Topic: name, Substring: r.param("q"), Filter: trimmed("filter"),
-		Partition: trimmed("partition"), From: trimmed("from"), To: trimmed("to"),
+		Partition: trimmed("partition"), From: trimmed("from"), To: trimmed("to"), Offsets: trimmed("offsets"),
 		Order: r.param("order"), Isolation: r.param("isolation"), Timestamps: r.param("timestamps"), Columns: trimmed("columns"),
 		Errors: map[string]string{},
 	}
@@ -63,6 +64,11 @@ func (r *request) messageForm() (*messageForm, error) {
 	if q := f.query; q.From != nil && q.To != nil && q.To.Before(*q.From) {
 		f.reject("to", errorf(http.StatusBadRequest, "the end of the range, %q, is before its start, %q", f.To, f.From))
 	}
+	f.query.Ranges, err = search.ParseRanges(f.Offsets)
+	f.reject("offsets", err)
+	if f.Offsets != "" && f.Partition+f.From+f.To != "" {
+		f.reject("offsets", errors.New("clear either Offsets, or Partitions, From and Before"))
+	}
 	schemas := r.catalog()
 	f.Key = formatChoice{cmp.Or(r.param("key-format"), "auto"), schemas.Formats()}
 	f.Value = formatChoice{cmp.Or(r.param("value-format"), "auto"), f.Key.Formats}
@@ -74,9 +80,6 @@ func (r *request) messageForm() (*messageForm, error) {
 	}
 	f.Fields, err = parseColumns(f.Columns)
 	f.reject("columns", err)
-	if f.err == nil {
-		r.remember(name)
-	}
 	return f, nil
 }
 
@@ -138,24 +141,42 @@ func (f *messageForm) Filtered() bool { return f.Substring != "" || f.Filter != 
 
 // HasOptions reports whether an input other than the substring and the expression is set.
 func (f *messageForm) HasOptions() bool {
-	return f.Partition+f.From+f.To+f.Columns != "" || f.query.Oldest || !f.query.ReadCommitted || f.formatPairs() != nil
+	otherOrderOrIsolation := f.query.Oldest || !f.query.ReadCommitted
+	return f.hasRange() || otherOrderOrIsolation || f.layoutPairs() != nil
+}
+
+// hasRange reports whether the form selects only a part of the topic's offsets.
+func (f *messageForm) hasRange() bool { return f.Partition+f.From+f.To+f.Offsets != "" }
+
+// tabs returns the tabs of the form's topic. The list and the tail keep each other's formats and columns.
+func (f *messageForm) tabs(current string) []link {
+	return topicTabs(f.Topic, current, f.layoutPairs()...)
 }
 
 // url returns the URL of a page for the same records, with further pairs of name and value.
 func (f *messageForm) url(path string, more ...any) string {
 	pairs := []any{"topic", f.Topic}
 	for _, p := range []parameter{{"q", f.Substring}, {"filter", f.Filter}, {"partition", f.Partition}, {"from", f.From}, {"to", f.To},
-		{"order", f.Order}, {"isolation", f.Isolation}, {"timestamps", f.Timestamps}, {"columns", f.Columns}} {
+		{"offsets", f.Offsets}, {"order", f.Order}, {"isolation", f.Isolation}, {"timestamps", f.Timestamps}} {
 		if p.Value != "" {
 			pairs = append(pairs, p.Name, p.Value)
 		}
 	}
-	return urlOf(path, slices.Concat(pairs, f.formatPairs(), more)...)
+	return urlOf(path, slices.Concat(pairs, f.layoutPairs(), more)...)
 }
 
 // recordURL returns the URL of a page about one record, which keeps the form's formats.
 func (f *messageForm) recordURL(partition int32, offset int64, more ...any) string {
 	return urlOf("record", slices.Concat([]any{"topic", f.Topic, "partition", partition, "offset", offset}, f.formatPairs(), more)...)
+}
+
+// layoutPairs returns the parameters that say how to show records. Only URLs carry them, so that a page looks the same to
+// everyone, and an earlier choice cannot change a later search.
+func (f *messageForm) layoutPairs() []any {
+	if f.Columns == "" {
+		return f.formatPairs()
+	}
+	return append(f.formatPairs(), "columns", f.Columns)
 }
 
 func (f *messageForm) formatPairs() (pairs []any) {

@@ -69,7 +69,7 @@ func messagesPage(r *request) (*page, error) {
 		return nil, err
 	}
 	v := &messagesView{Form: f, JSONL: f.url("download"), CSV: f.url("download", "format", "csv")}
-	p := &page{template: "messages", Title: f.Topic, Parents: topicParents(f.Topic)[:1], Tabs: topicTabs(f.Topic, "messages"), View: v}
+	p := &page{template: "messages", Title: f.Topic, Parents: topicParents(f.Topic)[:1], Tabs: f.tabs("messages"), View: v}
 	if f.err != nil {
 		return r.rejectForm(p, f)
 	}
@@ -92,10 +92,11 @@ func messagesPage(r *request) (*page, error) {
 		return nil, err
 	}
 	budget := searchBudget
-	if f.Filtered() && r.format != formatJSON && r.param("wait") == "" { // a form without JavaScript sets wait
+	canStream := r.format != formatJSON && r.param("wait") == "" // a form without JavaScript sets wait
+	if canStream && v.State.Selective() {
 		budget.Time = searchMoment
 	}
-	result, err := v.State.run(int(limit), budget, nil)
+	result, err := v.State.runPage(int(limit), budget)
 	if implausible, ok := errors.AsType[*admin.ImplausibleError](err); ok {
 		f.reject("range", implausible)
 		v.State = nil
@@ -116,8 +117,9 @@ func messagesPage(r *request) (*page, error) {
 		v.Start = r.urlWith("cursor", "")
 	}
 	mayHide := f.query.ReadCommitted && v.State.OffsetsTotal > 0 // the form can then ask for the other records
-	v.Unused = v.State.Complete() && v.State.Scanned == 0 && f.Partition+f.From+f.To+v.Start == "" && !mayHide
-	if room := limit - int64(len(v.Rows)); budget != searchBudget && room > 0 && !v.State.Finished && !v.State.Stuck() {
+	sawWholeTopic := v.State.Complete() && !f.hasRange() && v.Start == ""
+	v.Unused = sawWholeTopic && v.State.Scanned == 0 && !mayHide
+	if room := limit - int64(len(v.Rows)); budget != searchBudget && room > 0 && v.State.canContinue() {
 		v.Events = r.urlWith("format", formatEvents, "cursor", "", "resume", joinCursor(v.State.Cursor(), &room))
 	}
 	return p, nil
@@ -168,7 +170,8 @@ func (r *request) streamSearch(f *messageForm, limit int64) error {
 			}
 			room, budget.Bytes, budget.Time = room-int64(len(result.Records)), budget.Bytes-result.Bytes, budget.Time-time.Since(start)
 			point = joinCursor(state.Cursor(), &room)
-			if room <= 0 || state.Finished || state.Stuck() || budget.Bytes <= 0 || budget.Time <= 0 {
+			budgetUsed := budget.Bytes <= 0 || budget.Time <= 0
+			if room <= 0 || budgetUsed || !state.canContinue() {
 				point = searchOver
 			}
 			err = s.advance(point, "messages",

@@ -1,11 +1,15 @@
 package console
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 
+	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/decode"
 	"github.com/gregor-kafka/gregor/internal/client/search"
 )
@@ -59,6 +63,33 @@ func (s *searchState) run(limit int, budget search.Budget, progress func(*search
 	return result, s.r.ctx.Err()
 }
 
+// runPage performs the steps of one response. The search of a time range stops before its second pass, which rarely finds a
+// record. The page includes that pass, because the user would otherwise have to continue to an empty page.
+func (s *searchState) runPage(limit int, budget search.Budget) (*search.Result, error) {
+	start := time.Now()
+	page, err := s.run(limit, budget, nil)
+	if err != nil || s.Stopped != search.StoppedOrder {
+		return page, err
+	}
+	room, next := limit-len(page.Records), *s
+	rest := search.Budget{Bytes: max(budget.Bytes-page.Bytes, 1), Time: max(budget.Time-time.Since(start), 1)} // 0 is the default
+	late, err := next.run(max(room, 1), rest, nil)
+	if err != nil {
+		return nil, err
+	}
+	if len(late.Records) > room { // the next page starts with this record
+		s.Stopped = search.StoppedLimit
+		return page, nil
+	}
+	*s = next
+	page.Records = append(page.Records, late.Records...)
+	page.Gaps = append(slices.DeleteFunc(page.Gaps, isUnavailable), late.Gaps...) // the second pass has tried those again
+	page.FirstFailure = cmp.Or(page.FirstFailure, late.FirstFailure)
+	return page, nil
+}
+
+func isUnavailable(gap search.Gap) bool { return gap.Reason == search.GapUnavailable }
+
 func (s *searchState) add(p search.Progress) {
 	s.Scanned, s.Matched, s.Failed = s.Scanned+p.Scanned, s.Matched+p.Matched, s.Failed+p.Failed
 	s.OffsetsDone, s.OffsetsTotal = p.OffsetsDone, p.OffsetsTotal
@@ -67,7 +98,8 @@ func (s *searchState) add(p search.Progress) {
 // Complete reports whether the search has read and evaluated every record of its range. The offsets that an open
 // transaction hides may have committed records.
 func (s *searchState) Complete() bool {
-	return s.Finished && s.Skipped == 0 && s.Failed == 0 && s.Unstable == 0
+	missed := s.Skipped + s.Failed + s.Unstable
+	return s.Finished && missed == 0
 }
 
 // Warning says why records of this page, including those that did not match, may have been decoded wrongly.
@@ -76,8 +108,19 @@ func (s *searchState) Warning() string { return s.decoder.Warning() }
 // Stuck reports whether only unavailable partitions are left to read.
 func (s *searchState) Stuck() bool { return s.Stopped == search.StoppedUnavailable }
 
-// LateOnly reports whether only the offsets after the end of a time range are left to read.
-func (s *searchState) LateOnly() bool { return s.Stopped == search.StoppedOrder }
+func (s *searchState) canContinue() bool { return !s.Finished && !s.Stuck() }
+
+// Selective reports whether the search may have to read far more records than it shows.
+func (s *searchState) Selective() bool { return s.Filtered() || s.ReadsPastEndTime() }
+
+// ReadsPastEndTime reports whether the search reads to the end of the log, because timestamps may be out of order.
+func (s *searchState) ReadsPastEndTime() bool {
+	q := s.query
+	return q.To != nil && !q.AssumeOrdered && admin.TimeRangeOf(admin.Position{}, *q.To).HasEnd()
+}
+
+// PageFull reports whether the last step has ended because the page has no room.
+func (s *searchState) PageFull() bool { return s.Stopped == search.StoppedLimit }
 
 func (s *searchState) Filtered() bool { return s.query.Filter != nil }
 func (s *searchState) Oldest() bool   { return s.query.Oldest }
@@ -134,7 +177,7 @@ type searchProblems struct {
 func splitGaps(gaps []search.Gap) (skipped, unavailable searchProblems) {
 	for _, gap := range gaps {
 		p := &skipped
-		if gap.Reason == search.GapUnavailable {
+		if isUnavailable(gap) {
 			p = &unavailable
 		}
 		if len(p.Gaps) < maxShownGaps {

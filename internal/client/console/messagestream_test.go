@@ -130,23 +130,23 @@ func TestTail(t *testing.T) {
 		events = f.messageEvents(stream, id, 3*time.Second)
 		f.wantOrders(tailKeys(events), 125, 124+tailBurst, 1)
 		all, id = joinMessageEvents(events)
-		all.shows("100 records dropped, because a tail shows at most 20 per second", "315 new records 100 dropped")
+		all.shows("100 records dropped, because a tail shows at most 20 per second", "415 new records 100 dropped")
 		f.wantOrders(messageKeys(f.page(messageLink(all.body, `href="([^"]*)">Browse them`)).body), 25, 74, 1)
 
 		// Records that are deleted during a pause are reported.
-		f.produceOrders(327, 330)
-		f.deleteOrders(1, 109)
+		f.produceOrders(427, 430)
+		f.deleteOrders(1, 143)
 		all, _ = joinMessageEvents(f.messageEvents(stream, id, 3*time.Second))
-		all.shows("offsets 108 to 108 of partition 1 are deleted", "317 new records 100 dropped")
+		all.shows("offsets 142 to 142 of partition 1 are deleted", "417 new records 100 dropped")
 
 		var poll struct {
 			Cursor  string
 			Records []struct{ Key string }
 		}
 		f.json("tail?topic=orders", &poll)
-		f.produceOrders(330, 331)
+		f.produceOrders(430, 431)
 		f.json("tail?topic=orders&cursor="+poll.Cursor, &poll)
-		if len(poll.Records) != 1 || poll.Records[0].Key != "order-0330" {
+		if len(poll.Records) != 1 || poll.Records[0].Key != "order-0430" {
 			f.Errorf("the JSON form has %v", poll.Records)
 		}
 		f.get("tail?topic=missing").hasStatus(http.StatusNotFound)

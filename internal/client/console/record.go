@@ -52,8 +52,7 @@ func recordPage(r *request) (*page, error) {
 	defer release()
 	v := &recordView{Form: f, Partition: id.Partition, Offset: offset,
 		Previous: f.recordURL(id.Partition, offset, "go", "previous"), Next: f.recordURL(id.Partition, offset, "go", "next")}
-	p := &page{template: "record", Title: fmt.Sprintf("%s@%d", id, offset), View: v,
-		Parents: append(topicParents(id.Topic)[:1], link{Label: id.Topic, URL: urlOf("messages", append([]any{"topic", id.Topic}, f.formatPairs()...)...)})}
+	p := &page{template: "record", Title: fmt.Sprintf("%s@%d", id, offset), View: v, Parents: topicParents(id.Topic)}
 	if direction := r.param("go"); direction != "" {
 		switch other, found, err := r.adjacentRecord(id, offset, direction); {
 		case err != nil:

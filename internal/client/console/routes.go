@@ -66,12 +66,14 @@ func navigation(section string) [][]link {
 // topicURL returns the page on which a topic opens.
 func topicURL(topic string) string { return urlOf("messages", "topic", topic) }
 
-// topicTabs returns the tabs of a topic's pages. current is the path of one of them.
-func topicTabs(topic, current string) []link {
+// topicTabs returns the tabs of a topic's pages. current is the path of one of them. The pages that show records get
+// the pairs of name and value in layout.
+func topicTabs(topic, current string, layout ...any) []link {
+	records := append([]any{"topic", topic}, layout...)
 	return markCurrent([]link{
-		{Label: "Messages", URL: topicURL(topic)},
+		{Label: "Messages", URL: urlOf("messages", records...)},
 		{Label: "Partitions", URL: urlOf("topic", "name", topic)},
-		{Label: "Live tail", URL: urlOf("tail", "topic", topic)},
+		{Label: "Live tail", URL: urlOf("tail", records...)},
 		{Label: "Configs", URL: urlOf("topic-configs", "name", topic)},
 		{Label: "Schemas", URL: urlOf("topic-schemas", "name", topic)},
 	}, current)

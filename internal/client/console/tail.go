@@ -5,19 +5,17 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/search"
 )
 
 const (
 	// A tail shows this many records per second, after a burst. It counts the others, and says that it has dropped them.
 	tailRate  = 20
-	tailBurst = 200
+	tailBurst = tailRows // so that a tail that is opened again can show all of its rows
 
 	tailRows     = 300                    // that the browser keeps
 	tailInterval = 150 * time.Millisecond // the shortest time between two events
@@ -54,9 +52,28 @@ func (s tailState) Kept() int {
 type tailUpdate struct {
 	Rows     []*shownRecord
 	Dropped  int64
-	Browse   string // the URL of a page that starts at the first dropped record
+	Browse   string // the URL of a page with the dropped records
 	Columns  int    // of the table
 	Problems searchProblems
+
+	room    int // for Rows
+	dropped search.Ranges
+}
+
+// add appends records, of which the rate allows admitted more. It drops the oldest ones of the whole update, so that no
+// shown record lies between the dropped ones of a partition.
+func (u *tailUpdate) add(ctx context.Context, f *messageForm, list []*kgo.Record, admitted int) {
+	u.room += admitted
+	excess := len(u.Rows) + len(list) - u.room
+	oldRows := min(excess, len(u.Rows))
+	for _, row := range u.Rows[:oldRows] {
+		u.dropped.Include(row.Partition, row.Offset)
+	}
+	for _, record := range list[:excess-oldRows] {
+		u.dropped.Include(record.Partition, record.Offset)
+	}
+	u.Dropped += int64(excess)
+	u.Rows = append(u.Rows[oldRows:], f.showRows(ctx, list[excess-oldRows:])...)
 }
 
 // Rate returns tailRate.
@@ -69,7 +86,7 @@ func tailPage(r *request) (*page, error) {
 		return nil, err
 	}
 	v := &tailView{Form: f}
-	p := &page{template: "tail", Title: f.Topic, Parents: topicParents(f.Topic)[:1], Tabs: topicTabs(f.Topic, "tail"), View: v}
+	p := &page{template: "tail", Title: f.Topic, Parents: topicParents(f.Topic)[:1], Tabs: f.tabs("tail"), View: v}
 	if f.err != nil {
 		return r.rejectForm(p, f)
 	}
@@ -140,7 +157,7 @@ func (r *request) pollTail(f *messageForm) error {
 	}{p.Cursor, p.Failed, p.FirstFailure, append([]search.Gap{}, p.Gaps...)}, list)
 }
 
-// streamTail sends records until the browser disconnects. Of a delivery that exceeds the rate, it keeps the newest records.
+// streamTail sends records until the browser disconnects. It drops the records that exceed the rate.
 func (r *request) streamTail(f *messageForm) (err error) {
 	q, before := f.query, tailState{}
 	if q.Cursor, err = splitCursor(r.resumePoint(), before.counts()...); err != nil {
@@ -155,16 +172,13 @@ func (r *request) streamTail(f *messageForm) (err error) {
 			sent   time.Time
 		)
 		err := search.Tail(r.ctx, r.brokers, q, func(list []*kgo.Record, p search.Progress) error {
-			dropped := len(list) - rate.admit(len(list), tailRate, tailBurst)
-			if dropped > 0 && update.Dropped == 0 {
-				update.Browse, update.Columns = f.browseFrom(list[0]), fixedColumns+len(f.Fields)
-			}
-			update.Rows, update.Dropped = append(update.Rows, f.showRows(r.ctx, list[dropped:])...), update.Dropped+int64(dropped)
+			update.add(r.ctx, f, list, rate.admit(len(list), tailRate, tailBurst))
 			gaps = append(gaps, p.Gaps...)
 			if wait := time.Since(sent); wait < tailInterval || update.Dropped > 0 && wait < time.Second { // at most one notice per second
 				return nil // Tail calls again within a second
 			}
 			slices.Reverse(update.Rows)
+			update.Browse, update.Columns = f.browse(update.dropped), fixedColumns+len(f.Fields)
 			update.Problems = problemsOf(search.Progress{Gaps: gaps, FirstFailure: p.FirstFailure}, state.Failed > 0)
 			state = tailState{Matched: before.Matched + p.Matched, Dropped: state.Dropped + update.Dropped, Failed: before.Failed + p.Failed, Lag: p.OffsetsTotal - p.OffsetsDone}
 			_, state.Unavailable = splitGaps(p.Gaps)
@@ -192,12 +206,9 @@ func tailFreshness(p search.Progress) *freshness {
 	return &freshness{AgeMs: new(int64)}
 }
 
-// browseFrom returns the URL of the page of messages that starts at a record's time, or at its offset if the form
-// selects one partition.
-func (f messageForm) browseFrom(r *kgo.Record) string {
-	f.From, f.To, f.Order = "@"+strconv.FormatInt(max(r.Timestamp.UnixMilli(), 0), 10), "", "oldest"
-	if _, err := admin.ParsePosition(f.From, time.Now()); err != nil || len(f.query.Partitions) == 1 { // the timestamp may be in seconds
-		f.From = strconv.FormatInt(r.Offset, 10)
-	}
+// browse returns the URL of the page of messages with the form's matches among some offsets.
+func (f messageForm) browse(offsets search.Ranges) string {
+	f.Partition, f.From, f.To = "", "", ""
+	f.Offsets, f.Order = offsets.String(), "oldest"
 	return f.url("messages")
 }

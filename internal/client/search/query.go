@@ -44,6 +44,9 @@ type Query struct {
 	// A time selects records by their timestamps; see the package comment.
 	From, To *admin.Position
 
+	// Ranges replaces Partitions, From and To, which must then be nil.
+	Ranges Ranges
+
 	// AssumeOrdered ends each partition at its first record whose timestamp is not before To.
 	AssumeOrdered bool
 
@@ -156,7 +159,10 @@ func (q *Query) prepare() error {
 	if err := topic.ValidateName(q.Topic); err != nil {
 		return invalidf("%v", err)
 	}
+	hasPosition := q.From != nil || q.To != nil
 	switch {
+	case q.Ranges != nil && (q.Partitions != nil || hasPosition):
+		return invalidf("offsets cannot be combined with partitions, a start or an end")
 	case q.Limit < 0 || q.Limit > LimitMax:
 		return invalidf("limit %d: want 1 to %d", q.Limit, LimitMax)
 	case q.Budget.Bytes < 0 || q.Budget.Time < 0:

@@ -98,6 +98,11 @@ func (r *reader) selectPartitions(resumed *cursor) error {
 	switch {
 	case resumed != nil:
 		positions = resumed.positions
+	case r.q.Ranges != nil:
+		positions = r.q.Ranges.positions()
+		for _, p := range positions {
+			r.total += p.unread.length()
+		}
 	case len(r.q.Partitions) > 0:
 		for _, id := range slices.Compact(slices.Sorted(slices.Values(r.q.Partitions))) {
 			positions = append(positions, position{id: id, rank: firstRank})

@@ -28,7 +28,7 @@ const (
 )
 
 // Tail delivers the matching records from q.From, by default the current end, until ctx ends or deliver fails. It
-// returns nil if ctx has ended. It ignores q.To, q.Oldest and q.Budget. The records of each partition are in order, and
+// returns nil if ctx has ended. It ignores q.To, q.Ranges, q.Oldest and q.Budget. The records of each partition are in order, and
 // none is dropped if deliver is slow. Partitions that are added to the topic are read from their beginning.
 //
 // The first call of deliver has no records. Later calls come at least once a second, also without records. The counts
@@ -36,6 +36,7 @@ const (
 // Gaps has the offsets that were skipped since the previous call, and all partitions that are currently unavailable.
 func Tail(ctx context.Context, brokers admin.Brokers, q Query, deliver func(records []*kgo.Record, p Progress) error) error {
 	q.From, q.To, q.Oldest, q.Limit = cmp.Or(q.From, new(admin.End())), nil, true, cmp.Or(q.Limit, tailLimit)
+	q.Ranges = nil
 	r, err := open(ctx, brokers, q, true)
 	if err == nil {
 		defer r.close()

@@ -184,12 +184,18 @@ class Stream {
   /** @type {EventSource | undefined} */
   #source;
   #reconnect = 0; // a timer
+  #rows; // of a tail, with the newest first
+  /** @type {WeakMap<Element, string | null>} */
+  #resumePoints = new WeakMap(); // from which the stream sends a row
 
   /** @param {HTMLElement} button Either a toggle with aria-pressed, or a button that gets the labels Pause and Resume. */
   constructor(button) {
     this.#button = button;
     this.#url = new URL(button.dataset.events ?? "", location.href);
     this.#status = new Status(button.dataset);
+    this.#rows = document.getElementById(button.dataset.rows ?? "");
+    const [navigation] = /** @type {PerformanceNavigationTiming[]} */ (performance.getEntriesByType("navigation"));
+    if (navigation?.type === "back_forward" && history.state?.resume) this.#url.searchParams.set("resume", history.state.resume);
   }
 
   start() {
@@ -199,7 +205,11 @@ class Stream {
     });
     document.addEventListener("visibilitychange", () => this.#run(this.#running));
     addEventListener("pagehide", () => this.#close());
-    setInterval(() => this.#show(), 500);
+    setInterval(() => {
+      this.#show();
+      this.#savePosition();
+    }, 500);
+    this.#savePosition();
     this.#button.hidden = false;
     this.#run(true);
   }
@@ -207,6 +217,17 @@ class Stream {
   #show() {
     const stale = this.#status.show(!this.#running);
     if (this.#button.ariaPressed) setText(this.#button, stale ? "Stale" : "Live");
+  }
+
+  /**
+   * Stores where the rows of a tail begin, so that going back to the page reads them again. The rows themselves stay out of the
+   * history, which the browser writes to disk and keeps after sign-out.
+   */
+  #savePosition() {
+    if (!this.#rows) return;
+    const oldest = this.#rows.lastElementChild;
+    const resume = oldest ? this.#resumePoints.get(oldest) : this.#url.searchParams.get("resume");
+    if (resume !== history.state?.resume) history.replaceState({ resume }, "");
   }
 
   /** @param {boolean} on */
@@ -285,6 +306,9 @@ class Stream {
       if (patch.target === "live" && selecting()) continue;
       apply(patch);
       if (patch.freshness) this.#status.confirm(patch.freshness);
+    }
+    for (const row of this.#rows?.children ?? []) {
+      if (!this.#resumePoints.has(row)) this.#resumePoints.set(row, this.#url.searchParams.get("resume"));
     }
     if (event.lastEventId) this.#url.searchParams.set("resume", event.lastEventId);
   }
