@@ -85,6 +85,8 @@ func (p editablePart) encodings() []changeOption {
 
 func (p editablePart) hint() string {
 	switch {
+	case p.codec != nil && p.codec.violation != nil:
+		return fmt.Sprintf("It does not match %v: %.300v. If you edit it, it must match.", p.codec, p.codec.violation)
 	case p.codec != nil:
 		return "It is encoded with " + p.codec.String() + ", like the original."
 	case p.noCodec != nil:

@@ -124,6 +124,9 @@ func (r *protoReader) mapField(f *protoField, m protoEntries) {
 	var pairs []protoPair
 	for i := 0; i < len(m.list) && r.charge(2*protoEntryCost); i++ {
 		entries := r.scan(p, m.value(i))
+		if r.Lossless && entries.hasUnknown() {
+			r.Fail(fmt.Errorf("an entry of the map %s has unknown fields", f.name))
+		}
 		key, order := mapKey(&p.fields[0], entries.cutLast(0))
 		pairs = append(pairs, protoPair{key, order, entries})
 	}

@@ -43,7 +43,10 @@ func (r *protoReader) wellKnown(p *protoPlan, m protoEntries) bool {
 	}
 	switch p.wellKnown {
 	case "Decimal":
-		unscaled, _, scale := m.cutLast(0), varint(1), varint(2)
+		unscaled, precision, scale := m.cutLast(0), varint(1), varint(2)
+		if r.Lossless && precision != 0 { // a number has no place for it
+			return false
+		}
 		r.Decimal(unscaled, int64(int32(scale)))
 	case "Timestamp":
 		t := &timestamppb.Timestamp{Seconds: varint(0), Nanos: int32(varint(1))}

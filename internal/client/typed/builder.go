@@ -36,6 +36,9 @@ var (
 // It keeps the first error, and then ignores further values. Callers must stop descending and looping once Err is set.
 // The zero Builder is ready for Start.
 type Builder struct {
+	// Lossless tells a decoder that the value will be encoded again, so it must add all information of the data, or fail.
+	Lossless bool
+
 	nodes       []node
 	annotations []annotation
 	text        []byte
@@ -49,14 +52,14 @@ type Builder struct {
 
 // Start discards the previous value, and begins one for a record of the given size.
 func (b *Builder) Start(recordSize int) {
-	*b = Builder{nodes: b.nodes[:0], annotations: b.annotations[:0], text: b.text[:0],
+	*b = Builder{Lossless: b.Lossless, nodes: b.nodes[:0], annotations: b.annotations[:0], text: b.text[:0],
 		limit: int(min(sizeBase+sizePerByte*int64(recordSize), sizeMax))}
 }
 
 // Trim releases the memory of a large value. A builder that waits in a pool then stays small.
 func (b *Builder) Trim() {
 	if max(cap(b.nodes), cap(b.text)) > retainedMax {
-		*b = Builder{}
+		*b = Builder{Lossless: b.Lossless}
 	}
 }
 

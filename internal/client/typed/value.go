@@ -1,6 +1,7 @@
 package typed
 
 import (
+	"bytes"
 	"iter"
 	"strconv"
 )
@@ -190,6 +191,34 @@ func (v Value) Member(name string) (member Value, found bool) {
 		}
 	}
 	return member, found
+}
+
+// Equal reports whether two trees have the same names, stored values, kinds and branches in the same order. Equal JSON does not
+// show that: for example, the float NaN and the text "NaN" are written alike.
+func (v Value) Equal(w Value) bool {
+	if v.Count() != w.Count() {
+		return false
+	}
+	for i := range v.node().count {
+		a, b := Value{tree: v.tree, index: v.index + i}, Value{tree: w.tree, index: w.index + i}
+		sameName := i == 0 || bytes.Equal(a.tree.slice(a.node().name), b.tree.slice(b.node().name))
+		if !sameName || !a.equalNode(b) {
+			return false
+		}
+	}
+	return true
+}
+
+// equalNode is Equal without the names and the children.
+func (v Value) equalNode(w Value) bool {
+	sameKind := v.Kind() == w.Kind() && v.Stored().Kind() == w.Stored().Kind()
+	if !sameKind || !bytes.Equal(v.Branch(), w.Branch()) {
+		return false
+	}
+	if v.Stored().Kind() >= Array {
+		return v.Count() == w.Count()
+	}
+	return bytes.Equal(v.Stored().AppendText(nil), w.Stored().AppendText(nil))
 }
 
 // Size estimates the length of the JSON of the whole key or value that v belongs to.

@@ -42,17 +42,17 @@ func (d Decoded) appendFields(dst []byte, name string, data []byte) []byte {
 	open := func() []byte { return append(append(append(dst, '"'), name...), `":`...) }
 	switch deep := nesting(d.JSON) > nestingMax; {
 	case d.JSON != nil && !deep && d.Format == "json":
-		dst = appendCompact(open(), d.JSON)
+		dst = AppendCompact(open(), d.JSON)
 		field("Encoding", encodingJSON)
 	case d.JSON != nil && !deep:
-		dst = appendCompact(open(), d.JSON)
+		dst = AppendCompact(open(), d.JSON)
 		field("Encoding", encodingDecoded)
 	case d.Format == "bytes":
 		dst = appendData(dst, name, data, encodingBase64)
 	case data == nil || d.Format == "json" || d.Format == "text":
 		dst = appendData(dst, name, data, encodingText)
 	default:
-		dst = appendString(open(), appendCompact(nil, d.JSON))
+		dst = appendString(open(), AppendCompact(nil, d.JSON))
 		field("Encoding", encodingDecoded)
 	}
 	field("Format", d.Format)
@@ -62,13 +62,13 @@ func (d Decoded) appendFields(dst []byte, name string, data []byte) []byte {
 	if nesting(d.Readable) > nestingMax {
 		field("Readable", string(d.Readable))
 	} else if d.Readable != nil {
-		dst = appendCompact(append(append(append(dst, `,"`...), name...), `Readable":`...), d.Readable)
+		dst = AppendCompact(append(append(append(dst, `,"`...), name...), `Readable":`...), d.Readable)
 	}
 	return dst
 }
 
-// appendCompact appends valid JSON without white space, and escapes the characters that are unsafe on a terminal.
-func appendCompact(dst, data []byte) []byte {
+// AppendCompact appends valid JSON without white space, and escapes the characters that are unsafe on a terminal.
+func AppendCompact(dst, data []byte) []byte {
 	inString := false
 	for i := 0; i < len(data); i++ {
 		switch c := data[i]; {

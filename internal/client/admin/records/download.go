@@ -39,7 +39,7 @@ func (d Decoded) keepsBytes(data []byte) bool {
 	case d.Schema != "":
 		return false
 	case d.JSON != nil: // a Parser takes the JSON value null for a tombstone
-		return d.Format == "json" && !isNull(data) && bytes.Equal(appendCompact(nil, d.JSON), data)
+		return d.Format == "json" && !isNull(data) && bytes.Equal(AppendCompact(nil, d.JSON), data)
 	}
 	return d.Format == "bytes" || d.Format == "text" && utf8.Valid(data)
 }
@@ -69,7 +69,7 @@ func (p *Parser) part(f fields, name string, form unlabeled, encodes bool) ([]by
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("field %q: %w", name+"Bytes", err)
-	case plainJSON && !bytes.Equal(appendCompact(nil, data), appendCompact(nil, f[name])):
+	case plainJSON && !bytes.Equal(AppendCompact(nil, data), AppendCompact(nil, f[name])):
 		return nil, fmt.Errorf("field %q differs from the original in %q: to send the edited data, remove %[2]q", name, name+"Bytes")
 	case !plainJSON && p.Notify != nil && !slices.Contains(p.toldBytes, name):
 		p.toldBytes = append(p.toldBytes, name)
