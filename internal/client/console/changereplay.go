@@ -26,6 +26,10 @@ func replayUncommitted() []changeOption {
 	return changeOptions("reject", "Do not copy the record", "copy", "Copy it as a committed record")
 }
 
+func replayEmpty() []changeOption {
+	return changeOptions("reject", "Do not write an empty record", "write", "Write it without key and value")
+}
+
 // replaySource returns the place of the record that the URL names.
 func replaySource(r *request) (p topic.Partition, offset int64, err error) {
 	if p.Topic, err = changeTarget(r, "topic"); err != nil {
@@ -116,7 +120,31 @@ func replayForm(r *request, in changeInput) (*changeForm, error) {
 		form.notes = append(form.notes, fmt.Sprintf("The transaction of this record is %s.", mark))
 		options = append(options, &changeField{Name: "uncommitted", Label: "Not committed", Options: replayUncommitted()})
 	}
+	if y.lacksContents(y.source) {
+		form.notes = append(form.notes, fmt.Sprintf("This dead letter has no key and no value. To retry the record that failed, replay %v instead.", y.origin))
+		options = append(options, &changeField{Name: "empty", Label: "Empty record", Options: replayEmpty()})
+	}
 	return form.row(options...), nil
+}
+
+// lacksContents reports whether a record is a dead letter, or its copy, that has only headers. Kafka Streams writes such dead
+// letters if it cannot send a result, and share groups do unless they are configured to copy records.
+func (y *replay) lacksContents(record *kgo.Record) bool {
+	empty := func(r *kgo.Record) bool { return r.Key == nil && r.Value == nil }
+	return y.goesBack() && empty(y.source) && empty(record)
+}
+
+// checkContents rejects an empty record for the original topic, unless the user has chosen to write it. Its consumers would
+// take it for a new record, and the one that failed would not be retried.
+func (y *replay) checkContents(in changeInput, record *kgo.Record, target string) error {
+	if !y.lacksContents(record) || target != y.origin.Topic {
+		return nil
+	}
+	choice, err := in.choice("empty", replayEmpty())
+	if err == nil && choice != "write" {
+		err = fieldErrorf("empty", "the dead letter has no key and no value: replay the original record %v, or choose to write an empty record", y.origin)
+	}
+	return err
 }
 
 // checkCommitted rejects a record that is not committed, unless the user has chosen to copy it.
@@ -152,6 +180,9 @@ func planReplay(r *request, in changeInput, earlier any) (*changePlan, error) {
 	}
 	record := &edit.record
 	if record.Partition, err = y.targetPartition(in, t, slices.Contains(edit.parts, "key")); err != nil {
+		return nil, err
+	}
+	if err := y.checkContents(in, record, t.Name); err != nil {
 		return nil, err
 	}
 	summary := "copy of " + y.String()

@@ -2,6 +2,7 @@ package console
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -49,12 +50,14 @@ type headerFamily struct {
 	others []string // the prefixes of the other headers
 }
 
+const retryTopicsOrigin = "kafka_original-"
+
 // headerFamilies returns the families of Spring Kafka, its retry topics, Spring Cloud Stream, Kafka Connect, Kafka Streams
 // and share groups.
 func headerFamilies() []headerFamily {
 	return []headerFamily{
 		{"kafka_dlt-original-", []string{"kafka_dlt-"}},
-		{"kafka_original-", []string{"kafka_original-", "kafka_exception-", "kafka_key-exception-", "retry_topic-"}},
+		{retryTopicsOrigin, []string{retryTopicsOrigin, "kafka_exception-", "kafka_key-exception-", "retry_topic-"}},
 		{"x-original-", []string{"x-original-timestamp", "x-exception-"}}, // applications have headers such as x-original-url
 		{"__connect.errors.", []string{"__connect.errors."}},
 		{"__streams.errors.", []string{"__streams.errors."}},
@@ -78,21 +81,40 @@ func withoutErrorHeaders(headers []kgo.RecordHeader) []kgo.RecordHeader {
 
 // originalRecord returns the record that a dead letter's headers name, or nil. Any producer can write those headers, so
 // the result is well-formed, but need not exist.
+//
+// The last failure counts. Libraries append their headers to those of earlier failures, which may have been in another topic
+// with another value, because applications pass headers on.
 func originalRecord(headers []kgo.RecordHeader) *recordPlace {
-	first := func(name string) string { // later ones name the retry topics
-		i := slices.IndexFunc(headers, func(h kgo.RecordHeader) bool { return h.Key == name })
-		if i < 0 {
-			return ""
-		}
-		return showHeaderLine(headers[i], changeNameBytes).Value
-	}
-	for _, family := range headerFamilies() {
-		name := first(family.origin + "topic")
-		partition, badPartition := strconv.ParseUint(first(family.origin+"partition"), 10, 31)
-		offset, badOffset := strconv.ParseUint(first(family.origin+"offset"), 10, 63)
-		if badPartition == nil && badOffset == nil && topic.ValidateName(name) == nil {
-			return &recordPlace{topic.Partition{Topic: name, Partition: int32(partition)}, int64(offset)}
+	families := headerFamilies()
+	for _, h := range slices.Backward(headers) {
+		prefix, namesTopic := strings.CutSuffix(h.Key, "topic")
+		i := slices.IndexFunc(families, func(f headerFamily) bool { return f.origin == prefix })
+		if namesTopic && i >= 0 {
+			return families[i].place(headers)
 		}
 	}
 	return nil
+}
+
+// place returns the record that the family's headers name, or nil if they are incomplete or invalid.
+func (f headerFamily) place(headers []kgo.RecordHeader) *recordPlace {
+	value := func(name string) (text string) {
+		for _, h := range headers {
+			if h.Key != f.origin+name {
+				continue
+			}
+			text = showHeaderLine(h, changeNameBytes).Value
+			if f.origin == retryTopicsOrigin { // later ones name the retry topics
+				break
+			}
+		}
+		return text
+	}
+	name := value("topic")
+	partition, badPartition := strconv.ParseUint(value("partition"), 10, 31)
+	offset, badOffset := strconv.ParseUint(value("offset"), 10, 63)
+	if cmp.Or(badPartition, badOffset, topic.ValidateName(name)) != nil {
+		return nil
+	}
+	return &recordPlace{topic.Partition{Topic: name, Partition: int32(partition)}, int64(offset)}
 }
