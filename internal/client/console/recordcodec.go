@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/decode"
 	"github.com/gregor-kafka/gregor/internal/client/typed"
 	"github.com/gregor-kafka/gregor/internal/schema"
+	"github.com/gregor-kafka/gregor/internal/schema/avro"
 	"github.com/gregor-kafka/gregor/internal/schema/protobuf"
 )
 
@@ -22,7 +23,7 @@ const indentedBytesMax = 16 << 10
 // ID in the same place.
 type recordCodec struct {
 	json      string // of the stored data
-	violation error  // why the stored data does not satisfy its JSON Schema, or nil
+	violation error  // why the stored data does not satisfy its schema, or nil
 
 	id       schema.Identifier
 	format   schema.Type
@@ -63,6 +64,7 @@ func (a registryAccess) codecOf(record *kgo.Record, p decode.Part) (*recordCodec
 	for _, form := range []typed.Form{typed.Readable, typed.Plain} {
 		c.json = indentForForm(decoded.Value.AppendJSON(nil, form))
 		if err = a.checkRoundTrip(c, *record, p, decoded.Value); err == nil {
+			_, c.violation = c.encode(c.json)
 			return c, nil
 		}
 	}
@@ -85,7 +87,7 @@ func cutMessage(file *protobuf.Schema, payload []byte) (name string, rest []byte
 // checkRoundTrip returns an error unless c.json encodes to data that decodes to the stored value. It does not compare bytes,
 // because serializers differ in the order of fields, in the blocks of arrays, and in whether they write default values.
 func (a registryAccess) checkRoundTrip(c *recordCodec, record kgo.Record, p decode.Part, stored typed.Value) error {
-	data, err := c.encode(c.json)
+	data, err := c.encodeStored()
 	if err != nil {
 		return fmt.Errorf("its JSON cannot be encoded again: %w", err)
 	}
@@ -131,6 +133,16 @@ func (c *recordCodec) encode(text string) ([]byte, error) {
 		err = json.Compact(&compact, []byte(text))
 		payload = compact.Bytes()
 	}
+	return append(append([]byte{}, c.prefix...), payload...), err
+}
+
+// encodeStored is encode for c.json. It accepts what decodes but violates the schema, so that the user can fix that.
+func (c *recordCodec) encodeStored() ([]byte, error) {
+	s, ok := c.compiled.(*avro.Schema)
+	if !ok {
+		return c.encode(c.json)
+	}
+	payload, err := s.EncodeAnyPrecision([]byte(c.json))
 	return append(append([]byte{}, c.prefix...), payload...), err
 }
 

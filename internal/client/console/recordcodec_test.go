@@ -89,3 +89,16 @@ func TestEditOfRecordThatViolatesItsJSONSchema(t *testing.T) {
 		f.replays(target, kgo.Record{Topic: "orders", Value: []byte(id + `{"n":70,"s":"tea"}`)}, "value", strings.Replace(form.Get("value"), "700", "70", 1))
 	})
 }
+
+func TestEditOfDecimalThatExceedsItsPrecision(t *testing.T) {
+	withRegistry(t, func(f *brokerFixture) {
+		text := avroWith(`["null",{"type":"bytes","logicalType":"decimal","precision":2,"scale":1}]`)
+		id := string(schema.AppendID(nil, f.register("orders-value", schema.Avro, text).ID))
+		record := kgo.Record{Topic: "orders", Value: []byte(id + "\x0e\x02\x02\x7b")}
+		target := f.replayOf(record)
+		f.page(target).shows("It does not match the schema with ID 1", "12.3 does not fit into a decimal with precision 2")
+		f.replays(target, record)
+		f.changeRejects(target, "value", "12.4 does not fit", "value", `{"n":7,"v":12.4}`)
+		f.replays(target, kgo.Record{Topic: "orders", Value: []byte(id + "\x0e\x02\x02\x0c")}, "value", `{"n":7,"v":1.2}`)
+	})
+}

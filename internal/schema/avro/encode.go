@@ -19,12 +19,17 @@ const typeMember = "@type"
 
 // Encode implements schema.Compiled. It accepts both forms that package decode prints, and the {"TYPE": VALUE} of Avro's own
 // JSON encoding for a union. A missing field gets its default value.
-func (s *Schema) Encode(_ string, json []byte) ([]byte, error) {
+func (s *Schema) Encode(_ string, json []byte) ([]byte, error) { return s.encode(json, false) }
+
+// EncodeAnyPrecision is Encode, but accepts decimals that exceed their precision, as some serializers write them.
+func (s *Schema) EncodeAnyPrecision(json []byte) ([]byte, error) { return s.encode(json, true) }
+
+func (s *Schema) encode(json []byte, anyPrecision bool) ([]byte, error) {
 	v, err := jsontree.Parse(string(json))
 	if err != nil {
 		return nil, err
 	}
-	e := encoder{out: []byte{}, budget: schema.NewBudget(nil, schema.PayloadSteps(len(json)))}
+	e := encoder{out: []byte{}, budget: schema.NewBudget(nil, schema.PayloadSteps(len(json))), anyPrecision: anyPrecision}
 	err = e.value(s.root, v)
 	if s.root.kind == bytes { // Confluent's serializer writes top-level bytes without a length
 		_, prefix := binary.Varint(e.out)
@@ -37,6 +42,8 @@ type encoder struct {
 	out       []byte
 	budget    *schema.Budget
 	inDefault bool // a default value has bytes as ISO 8859-1 and no logical types
+
+	anyPrecision bool
 }
 
 func mismatch(n *node, v *jsontree.Value) error {
@@ -119,7 +126,7 @@ func (e *encoder) bytes(n *node, v *jsontree.Value) (err error) {
 	var data []byte
 	switch {
 	case v.Kind() == jsontree.Number:
-		data, err = n.decimal(v)
+		data, err = n.decimal(v, e.anyPrecision)
 	case v.Kind() != jsontree.String:
 		err = mismatch(n, v)
 	case e.inDefault:

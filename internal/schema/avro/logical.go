@@ -102,7 +102,7 @@ func (f TimeForm) nanos(text string) *big.Int {
 }
 
 // decimal returns the bytes of a number, if n is a decimal. It fails if that would drop digits.
-func (n *node) decimal(v *jsontree.Value) ([]byte, error) {
+func (n *node) decimal(v *jsontree.Value, anyPrecision bool) ([]byte, error) {
 	var scale int64
 	switch {
 	case n.logicalType() == "decimal":
@@ -115,8 +115,10 @@ func (n *node) decimal(v *jsontree.Value) ([]byte, error) {
 		return nil, mismatch(n, v)
 	}
 	data, digits := v.Unscaled(scale, min(n.size, decimalBytesMax))
-	switch precision := integerOf(n.props.Get("precision")); {
-	case n.logicalType() == "decimal" && (data == nil || int64(digits) > precision):
+	precision := integerOf(n.props.Get("precision"))
+	tooLong := int64(digits) > precision && !anyPrecision
+	switch {
+	case n.logicalType() == "decimal" && (data == nil || tooLong):
 		return nil, fmt.Errorf("%.60s does not fit into a decimal with precision %d and scale %d", v, precision, scale)
 	case data == nil:
 		return nil, fmt.Errorf("%.60s does not fit into a decimal with scale %d", v, scale)
@@ -144,7 +146,7 @@ func (n *node) quotedDecimal(text string) ([]byte, error) {
 	padded := strings.HasSuffix(text, "=")
 	switch {
 	case isNumeral(text) && (printedAsNumber || notBase64 != nil):
-		return n.decimal(jsontree.NewNumber(text))
+		return n.decimal(jsontree.NewNumber(text), false)
 	case isNumeral(text):
 		return nil, fmt.Errorf("%.60q may be a number or base64: write the number without quotes", text)
 	case notBase64 != nil || printedAsNumber && !padded:

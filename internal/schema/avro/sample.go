@@ -83,7 +83,7 @@ func (s *sampler) bytes(n *node) *jsontree.Value {
 		return nil
 	}
 	zero := jsontree.NewInt(0) // fits every precision and scale
-	_, notDecimal := n.decimal(zero)
+	_, notDecimal := n.decimal(zero, false)
 	switch {
 	case notDecimal == nil && n.size <= decimalBytesMax:
 		return zero
