@@ -54,7 +54,8 @@ func TestTimeRangeNearStartOfLongLog(t *testing.T) {
 			f.wantOrders(messageKeys(f.page(query+more).shows("Complete 30 records").hides("Continue").body), 100, 129, 1)
 		}
 		var result struct{ Complete bool }
-		if f.json(query, &result); !result.Complete {
+		f.json(query, &result)
+		if !result.Complete {
 			f.Error("the JSON form is not complete")
 		}
 
