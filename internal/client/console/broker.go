@@ -54,7 +54,7 @@ func brokerPage(r *request) (*page, error) {
 	}
 	id := int32(number)
 	i := slices.IndexFunc(o.Nodes, func(n admin.Node) bool { return n.ID == id })
-	if i < 0 || o.Brokers[id] == nil && o.Nodes[i].Replicas == 0 && !o.Nodes[i].Fenced {
+	if i < 0 || !isBroker(o, o.Nodes[i]) {
 		return nil, errorf(http.StatusNotFound, "node %d is not an online broker and has no replicas", id)
 	}
 	data, v := &brokerData{Node: o.Nodes[i]}, &brokerView{Row: brokerRowOf(o, o.Nodes[i]), Partitions: o.Partitions, Unconfirmed: o.Unconfirmed}
@@ -88,6 +88,12 @@ func brokerPage(r *request) (*page, error) {
 		return p, nil
 	}
 	return p, brokerConfigs(r, client, p, data, v)
+}
+
+// isBroker reports whether a node is a broker, online or not, as opposed to a dedicated controller.
+func isBroker(o *admin.Overview, n admin.Node) bool {
+	online := o.Brokers[n.ID] != nil
+	return online || n.Fenced || n.Replicas > 0
 }
 
 func problemConcerns(p admin.Problem, id int32) bool {

@@ -85,7 +85,8 @@ func clusterPage(r *request) (*page, error) {
 		if n.Quorum != "" {
 			v.Voters++
 		}
-		if b := o.Brokers[n.ID]; b != nil || n.Replicas > 0 || n.Fenced {
+		if isBroker(o, n) {
+			b := o.Brokers[n.ID]
 			brokers = append(brokers, brokerRowOf(o, n))
 			if b != nil && b.Responded() {
 				v.Online, v.Rates = v.Online+1, v.Rates || b.TimeSeries != nil

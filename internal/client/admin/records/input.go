@@ -76,7 +76,13 @@ func (p *Parser) Files(paths []string, stdin io.Reader) iter.Seq2[*kgo.Record, e
 			return
 		}
 		for _, path := range paths {
-			if path == "-" && !p.read(stdin, "", yield) || path != "-" && !p.readFile(path, yield) {
+			var wantsMore bool
+			if path == "-" {
+				wantsMore = p.read(stdin, "", yield)
+			} else {
+				wantsMore = p.readFile(path, yield)
+			}
+			if !wantsMore {
 				return
 			}
 		}
@@ -133,7 +139,8 @@ func (p *Parser) readsTextLines() bool { return p.Input == Lines && p.Delimiter 
 
 // readsJSONValues reports whether the whole input is JSON, in which each value is the value of a record.
 func (p *Parser) readsJSONValues() bool {
-	return p.readsTextLines() && p.EncodesValue && p.KeySeparator == "" && !p.Tombstones
+	onlyValues := p.KeySeparator == "" && !p.Tombstones
+	return p.readsTextLines() && p.EncodesValue && onlyValues
 }
 
 func (p *Parser) locate(err error, name string, at place) error {

@@ -53,7 +53,8 @@ func (p *Parser) check(paths []string, stdin io.Reader) (io.Reader, error) {
 
 // rejectsParts reports whether a part of the input can be malformed.
 func (p *Parser) rejectsParts() bool {
-	return p.Input == JSON || p.Input == Base64JSON || p.KeySeparator != "" || p.Encode != nil
+	readsJSONRecords := p.Input == JSON || p.Input == Base64JSON
+	return readsJSONRecords || p.KeySeparator != "" || p.Encode != nil
 }
 
 // canReread reports whether reading a file leaves its contents in place. That is so if it cannot be opened at all.

@@ -79,20 +79,23 @@ func (c *consumer) checkWait(ctx context.Context) (stop bool, _ error) {
 	if c.o.Group == "" && time.Since(c.discovered) >= discoveryInterval && c.silence() < silenceMax {
 		c.discover(ctx)
 	}
-	if c.o.ReadCommitted && !c.toldHidden && min(idle, time.Since(c.hiddenAsked)) >= silenceMax && c.silence() < silenceMax {
+	mayWaitForTransaction := c.o.ReadCommitted && !c.toldHidden
+	hiddenCheckDue := min(idle, time.Since(c.hiddenAsked)) >= silenceMax
+	if mayWaitForTransaction && hiddenCheckDue && c.silence() < silenceMax {
 		c.checkHidden(ctx)
 	}
 	silent := idle >= silenceMax && c.silence() >= silenceMax && !c.joining()
+	noticeDue := idle >= noticeDelay && !c.told
 	switch {
 	case silent && !c.toldStall:
 		c.say("waiting for a response from the brokers of %s", c.o.subject())
-	case idle >= noticeDelay && !c.told && c.joining():
+	case noticeDue && c.joining():
 		c.say("waiting to join group %s", c.o.Group)
 		c.told = true
-	case idle >= noticeDelay && !c.told && c.o.Group == "" && c.o.From == admin.End():
+	case noticeDue && c.o.Group == "" && c.o.From == admin.End():
 		c.say("waiting for new records in %s; --from-beginning also prints the existing ones", c.o.subject())
 		c.told = true
-	case idle >= noticeDelay && !c.told:
+	case noticeDue:
 		c.say("waiting for new records in %s", c.o.subject())
 		c.told = true
 	}
