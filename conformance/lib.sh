@@ -176,7 +176,7 @@ kafka_takes_over() {
     real_kafka down && real_kafka up
 }
 
-# decodes DIR TOPIC DECODER: kafka-dump-log says of each record what gregor dump says.
+# decodes DIR TOPIC DECODER: kafka-dump-log says of each record what gregor dump says, apart from its marks.
 decodes() {
   local files
   files=$(ls "$1/$2"-*/*.log | paste -sd,)
@@ -184,7 +184,7 @@ decodes() {
   local parked='s/ key: (Unknown record type 10902 at |\{"type":"10902",).*/ key: type 10902/'
   dump_log "--$3-decoder" --files "$files" >"$REAL_DIR/dump" && sed -Ei "$parked" "$REAL_DIR/dump" &&
     grep -c payload "$REAL_DIR/dump" && ! grep -i 'error\|unknown' "$REAL_DIR/dump" &&
-    "$GREGOR" dump "--$3-decoder" ${files//,/ } | sed -E "$parked" | cmp - "$REAL_DIR/dump"
+    "$GREGOR" dump "--$3-decoder" ${files//,/ } | sed -E -e "$parked" -e 's/ transaction: (aborted|unresolved)//' | cmp - "$REAL_DIR/dump"
 }
 
 stop() { # stop PID [SIGNAL]: how the process ended does not matter

@@ -42,11 +42,13 @@ func TestOnlyCommittedRecordsAreCopied(t *testing.T) {
 	wantOutput(t, "consume t -e --read-committed=false"+at, 0, marked+"$")
 	wantOutput(t, "consume t --tail 5 -X isolation.level=read_uncommitted"+at, 0, marked+"$")
 	wantOutput(t, "consume t --share workers --from-beginning -n 3"+at, 0, marked)
+	wantOutput(t, "dump --print-data-log --skip-record-metadata "+dir+"/t-0/00000000000000000000.log", 0,
+		`(?s)\| transaction: aborted payload: cancelled\n.*\| payload: paid\n.*\| transaction: unresolved payload: pending\n`)
 
 	for source, want := range map[string]string{
 		"consume t -e --read-committed=false -o json" + at:         `transaction is "aborted"`,
 		"consume t --from 1 -e --read-committed=false --json" + at: `transaction is "unresolved"`,
-		"dump --json " + dir + "/t-0":                              "aborts a transaction",
+		"dump --json " + dir + "/t-0":                              `transaction is "aborted"`,
 	} {
 		lines := runCommand(t.Context(), false, "", strings.Fields(source)...).stdout
 		got := runCommand(t.Context(), false, lines, strings.Fields("produce copy --json"+at)...)

@@ -28,6 +28,10 @@ checkpoints, the metadata log and internal topics. The arguments can be files, p
 whole log directories. The command works offline, takes no lock and never writes. Its options and its
 text output are those of kafka-dump-log.
 
+Unlike that tool, it marks records that are not committed, with the field "transaction". The value is "aborted",
+or "unresolved" if the transaction is open or its outcome is not in the directory; a warning then says why. To
+find the outcome, it reads ahead, also into later segments and past --max-bytes.
+
 The other output formats have one object per record, with keys, values and header values in base64. For a
 directory they start at the log start offset. For a file they include every record.
 

@@ -18,7 +18,8 @@ import (
 // A logDump prints the batches of one file.
 type logDump struct {
 	*dumper
-	path      string
+	path      string          // as the output names the file
+	source    string          // its path in Options.FS
 	partition topic.Partition // from the directory name, for JSON
 	decoder   schema.Decoder
 	logStart  int64 // JSON omits records below this offset
@@ -27,6 +28,9 @@ type logDump struct {
 
 	ofMetadata bool // the file is known to hold metadata records
 	hides      bool // hide secrets: the file may hold metadata records, and Options.Secrets is not set
+
+	outcome   outcome  // of the current batch; a Printer leaves it zero
+	explained []string // the reasons for unresolved transactions that were printed
 
 	at record.Record // the current record; a field, to avoid one allocation per record
 }
@@ -72,7 +76,7 @@ func (d *dumper) newLogDump(path string, logStart int64) *logDump {
 	if !ok {
 		p = topic.Partition{Topic: filepath.Base(dir), Partition: -1}
 	}
-	l := &logDump{dumper: d, path: d.name(path), partition: p, decoder: d.o.Decoder, logStart: logStart}
+	l := &logDump{dumper: d, path: d.name(path), source: path, partition: p, decoder: d.o.Decoder, logStart: logStart}
 	l.ofMetadata = isMetadata(path) || l.decoder == schema.ClusterMetadataDecoder
 	l.hides = !d.o.Secrets && (l.ofMetadata || !ok)
 	l.deep = d.o.DeepIteration || d.o.PrintDataLog
@@ -100,10 +104,16 @@ func (l *logDump) span(sp files.Span) error {
 		l.warn(fmt.Errorf("%s: bytes %d to %d: %w", l.path, sp.Position, sp.End, sp.Err))
 		return nil
 	}
+	if sp.Err == nil {
+		var err error
+		if l.outcome, err = l.outcomeOf(sp.Batch); err != nil {
+			return err
+		}
+	}
 	if l.o.JSON {
 		return l.batchJSON(sp)
 	}
-	l.out.b = appendBatch(l.out.b, sp)
+	l.out.b = appendBatch(l.out.b, sp, l.outcome)
 	if sp.Err != nil {
 		l.corrupt++ // the line already has "isvalid: false"
 		return nil
@@ -118,7 +128,7 @@ func (l *logDump) span(sp files.Span) error {
 }
 
 // appendBatch appends the line of a batch.
-func appendBatch(dst []byte, sp files.Span) []byte {
+func appendBatch(dst []byte, sp files.Span, o outcome) []byte {
 	b := sp.Batch
 	field := func(name string, v int64) { dst = text.AppendInt(append(dst, name...), v) }
 	flag := func(name string, v bool) { dst = text.AppendBool(append(dst, name...), v) }
@@ -150,6 +160,9 @@ func appendBatch(dst []byte, sp files.Span) []byte {
 	dst = append(append(dst, " compresscodec: "...), b.Codec().String()...)
 	field(" crc: ", int64(b.CRC()))
 	flag(" isvalid: ", sp.Err == nil)
+	if sp.Err == nil {
+		dst = o.appendMark(dst, " ")
+	}
 	return append(dst, '\n')
 }
 
@@ -193,6 +206,9 @@ func (l *logDump) record(b record.Batch, r *record.Record, checksums []uint32) (
 		if b.IsControl() {
 			dst, err = schema.AppendControl(append(dst, ' '), r)
 		}
+	}
+	if l.outcome != committed {
+		dst, sep = l.outcome.appendMark(dst, sep), " "
 	}
 	if l.o.PrintDataLog && !b.IsControl() {
 		l.hide(r)

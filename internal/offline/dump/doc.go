@@ -9,4 +9,7 @@
 //
 // A control record also has "control", and a record has "decoded" if a decoder was requested. For a directory, the
 // JSON output starts at the log start offset, like a consumer. For a single file it has all records.
+//
+// Unlike kafka-dump-log, both outputs mark the records that a read_committed consumer does not receive, with the field
+// "transaction". It is "aborted", or "unresolved" if the directory does not show how the transaction has ended.
 package dump

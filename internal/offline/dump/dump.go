@@ -40,7 +40,7 @@ type Options struct {
 	MaxMessageSize     int          // largest batch, in bytes, that an index entry may point at; 0 means no limit
 	MaxBytes           int64        // read at most this many bytes of each segment; 0 means no limit
 
-	Warnings io.Writer // receives corruption messages in JSON mode; nil discards them
+	Warnings io.Writer // receives why transactions are unresolved and, in JSON mode, corruption messages; may be nil
 }
 
 // Files prints the contents of log directories, partition directories or single files. It skips corrupt data and
@@ -83,12 +83,16 @@ func (d *dumper) withJournal(path string) error {
 		}
 	}
 	d.o.FS = view.FS
-	defer func() { d.o.FS = disk }()
+	defer func() {
+		d.dropLookahead() // it reads from the view
+		d.o.FS = disk
+	}()
 	return d.path(full)
 }
 
 // finish writes the rest of the output, and returns the result of a dump that ended with err.
 func (d *dumper) finish(err error) error {
+	d.dropLookahead()
 	if err := errors.Join(d.out.flush(), err); err != nil {
 		return err
 	}
@@ -104,7 +108,8 @@ type dumper struct {
 	o       Options
 	out     *output
 	corrupt int
-	remote  *files.Remote // the current segment, in a call to Remote
+	remote  *remoteFiles // the current segment, in a call to Remote
+	ahead   *lookahead   // nil until a transactional batch needs it
 }
 
 // An output buffers text and writes it in large pieces.

@@ -9,6 +9,7 @@ import (
 	"io"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -54,6 +55,9 @@ func TestDumpJSONIsWhatAConsumerReads(t *testing.T) {
 			got := slices.DeleteFunc(readJSON(t, &out), func(r jsonRecord) bool {
 				return r["control"] != nil || r["topic"] == "__cluster_metadata" || slices.Contains(afterCorruption, r.id())
 			})
+			for _, r := range got {
+				delete(r, "transaction") // the consumer was read_uncommitted
+			}
 			want := readJSON(t, bytes.NewReader(d.RecordLines(t)))
 			if len(got) != len(want) {
 				t.Errorf("%d records, want %d", len(got), len(want))
@@ -76,7 +80,9 @@ func TestDumpJSONIsWhatAConsumerReads(t *testing.T) {
 	}
 }
 
-// The text output matches that of kafka-dump-log byte for byte.
+var marks = regexp.MustCompile(` transaction: (aborted|unresolved)`)
+
+// Without its marks, the text output matches that of kafka-dump-log byte for byte.
 func TestDumpTextIsThatOfKafka(t *testing.T) {
 	for _, set := range []string{"kafka-0.8.2.2", "kafka-0.10.2.2", "kafka-1.1.1-mixed", "kafka-4.4.0-kraft"} {
 		t.Run(set, func(t *testing.T) {
@@ -92,7 +98,7 @@ func TestDumpTextIsThatOfKafka(t *testing.T) {
 			if err := Files(t.Context(), &out, files, Options{FS: fsys, PrintDataLog: true, Secrets: true}); err != nil {
 				t.Fatal(err)
 			}
-			compareLines(t, out.Bytes(), want)
+			compareLines(t, marks.ReplaceAll(out.Bytes(), nil), want)
 		})
 	}
 }

@@ -56,6 +56,9 @@ func (l *logDump) recordJSON(b record.Batch, r *record.Record) {
 		dst = appendHeader(dst, h)
 	}
 	dst = append(dst, ']')
+	if l.outcome != committed {
+		dst = append(append(append(dst, `,"transaction":"`...), l.outcome.mark...), '"')
+	}
 	if b.IsControl() {
 		dst = schema.AppendControlJSON(append(dst, `,"control":`...), r)
 	} else {

@@ -10,7 +10,7 @@ import (
 )
 
 // A Printer prints batches exactly as kafka-dump-log does, for a caller that reads the file by itself. It does not
-// choose a decoder by the topic, hide secrets, or print fields that only gregor knows.
+// choose a decoder by the topic, hide secrets, mark uncommitted records, or print fields that only gregor knows.
 type Printer struct{ l logDump }
 
 // NewPrinter returns a Printer that writes to w. The caller must call Flush.
@@ -22,7 +22,7 @@ func NewPrinter(w io.Writer, o Options) *Printer {
 // each to printed. A record that the decoder rejects is printed as it is, and reported to Options.Warnings.
 func (p *Printer) Batch(position int64, b record.Batch, printed func(offset int64)) error {
 	l := &p.l
-	l.out.b = appendBatch(l.out.b, files.Span{Position: position, Batch: b, Err: b.Verify()})
+	l.out.b = appendBatch(l.out.b, files.Span{Position: position, Batch: b, Err: b.Verify()}, committed)
 	if !l.o.DeepIteration && !l.o.PrintDataLog {
 		return l.out.flushFull()
 	}

@@ -34,6 +34,13 @@ func Remote(ctx context.Context, w io.Writer, storage *remote.Storage, args []st
 	return d.finish(nil)
 }
 
+// remoteFiles is the remote segment that is being printed.
+type remoteFiles struct {
+	*files.Remote
+	outcomes []remote.Outcome
+	reopen   func() (*files.Remote, error) // for a second reader, which does not report corruption
+}
+
 func (d *dumper) remoteSegment(storage *remote.Storage, l remote.Listed, args []string, printed *catalog.LogEpochs) error {
 	named := slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return !strings.Contains(arg, l.Segment.ID.String()) })
 	if !l.Committed() && len(named) == 0 && !d.o.JSON {
@@ -53,7 +60,10 @@ func (d *dumper) remoteSegment(storage *remote.Storage, l remote.Listed, args []
 	if err != nil {
 		return err
 	}
-	d.o.FS, d.remote = r, r
+	d.dropLookahead()
+	d.o.FS, d.remote = r, &remoteFiles{r, outcomes, func() (*files.Remote, error) {
+		return files.OpenRemote(d.ctx, storage, seg, func(*remote.CorruptError) {})
+	}}
 	// An argument that ends like a key selects one object. Any other selects the whole segment.
 	keys := slices.DeleteFunc(named, func(arg string) bool { return filepath.Ext(arg) == "" })
 	wanted := func(object string) bool {
