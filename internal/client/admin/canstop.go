@@ -53,7 +53,7 @@ func (c *Client) CanStop(ctx context.Context, nodes ...int32) (*StopCheck, error
 	defer cancel()
 	c.surveyController(limited, s)
 	switch {
-	case unauthorized(s.quorumErr) || ctx.Err() != nil:
+	case unauthorized(s.quorumErr), Unauthenticated(s.quorumErr), ctx.Err() != nil: // these say nothing about the quorum
 		return nil, fmt.Errorf("cannot describe the quorum: %w", s.quorumErr)
 	case s.quorumErr != nil:
 		check.Reasons = append(check.Reasons, s.quorumProblems()[0].Message)

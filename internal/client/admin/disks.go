@@ -45,7 +45,8 @@ func (c *Client) DescribeDisks(ctx context.Context, brokers ...int32) (list []Di
 	c.eachBroker(brokers, func(i int, _ kmsg.Requestor) {
 		past, err := c.BrokerTimeSeries(ctx, brokers[i])
 		if unreachable := c.outage.brokers[brokers[i]]; unreachable != nil || timedOut(err) {
-			failures[i] = fmt.Errorf("broker %d does not respond: %w", brokers[i], cmp.Or(unreachable, err))
+			err = cmp.Or(unreachable, err)
+			failures[i] = fmt.Errorf("broker %d %s: %w", brokers[i], whyNoResponse(err), err)
 			return
 		}
 		l, err := c.listDirs(ctx, brokers[i:i+1], nil)

@@ -112,6 +112,18 @@ func contactFailure(err error) string {
 	return ErrorText(err)
 }
 
+// credentialsRejected completes a sentence about a broker for which Unauthenticated is true.
+const credentialsRejected = "rejects this client's credentials"
+
+// whyNoResponse completes a sentence about a broker to which a request has failed. A broker that rejects a password has
+// responded, although the client's earlier connections to other brokers may still work.
+func whyNoResponse(err error) string {
+	if Unauthenticated(err) {
+		return credentialsRejected
+	}
+	return "does not respond"
+}
+
 // Advice returns what to do about a common error code, or "".
 func Advice(err error) string {
 	switch {

@@ -75,7 +75,7 @@ func (c *Client) settingWarnings(ctx context.Context, s *clusterState) []string 
 }
 
 func (s *clusterState) problems() []Problem {
-	ofNodes := []ProblemKind{Unresponsive, StoppedNode, StorageFailure, SetAsideData, SecurityFailure, MirrorFailure, ShareGroupFailure}
+	ofNodes := []ProblemKind{Unauthorized, Unresponsive, StoppedNode, StorageFailure, SetAsideData, SecurityFailure, MirrorFailure, ShareGroupFailure}
 	if s.quorumErr == nil || unauthorized(s.quorumErr) || Unauthenticated(s.quorumErr) { // otherwise all brokers repeat that there is no controller
 		ofNodes = append(ofNodes, DetachedNode)
 	}
@@ -87,13 +87,14 @@ func (s *clusterState) problems() []Problem {
 		offline, s.unavailable, s.failingWrites(), lagging))
 }
 
+const newPasswordRemedy = "if the password has changed, use the new one"
+
 func (s *clusterState) quorumProblems() (list []Problem) {
 	if unauthorized(s.quorumErr) {
 		return []Problem{newProblem(problem.Unauthorized, "the quorum and the disks were not checked", "that needs the permission Describe on the cluster")}
 	}
 	if Unauthenticated(s.quorumErr) { // the quorum is asked on new connections, and the earlier ones outlive a password
-		p := newProblem(problem.Unauthorized, "the quorum was not checked, because the brokers reject this client's credentials",
-			"if the password has changed, use the new one")
+		p := newProblem(problem.Unauthorized, "the quorum was not checked, because the brokers reject this client's credentials", newPasswordRemedy)
 		p.Detail = contactFailure(s.quorumErr)
 		return []Problem{p}
 	}

@@ -38,14 +38,23 @@ func (c *Client) storageProblems(ctx context.Context, brokers map[int32]kgo.Brok
 				found[i], err = problemsIn(id, resp)
 			}
 			if err != nil {
-				p := newProblem(problem.NodeUnresponsive, fmt.Sprintf("broker %d does not respond", id), "check its process, its network and its disks")
-				p.Detail = contactFailure(cmp.Or(c.outage.brokers[id], err))
-				found[i] = []brokerProblem{{Problem: p.failureOf(id), broker: id}}
+				found[i] = []brokerProblem{{Problem: contactProblem(id, cmp.Or(c.outage.brokers[id], err)), broker: id}}
 			}
 		})
 	}
 	requests.Wait()
 	return slices.Concat(found...)
+}
+
+// contactProblem describes a broker to which a request has failed.
+func contactProblem(id int32, err error) Problem {
+	p := newProblem(problem.NodeUnresponsive, fmt.Sprintf("broker %d does not respond", id), "check its process, its network and its disks").failureOf(id)
+	if Unauthenticated(err) {
+		p = newProblem(problem.Unauthorized, fmt.Sprintf("broker %d was not checked, because it %s", id, credentialsRejected), newPasswordRemedy)
+		p.Node = &id
+	}
+	p.Detail = contactFailure(err)
+	return p
 }
 
 // problemsIn extracts the problems from a broker's response. Earlier releases report them only as text, and Apache Kafka

@@ -92,7 +92,7 @@ func (c *Client) DescribeMoves(ctx context.Context) (m *Moves, incomplete, err e
 			b := &found[i]
 			b.throttle, b.err = c.throttleOf(ctx, id)
 			if b.silent = Unanswered(b.err) && !Denied(b.err); b.silent {
-				b.err = fmt.Errorf("broker %d does not respond: %w", id, b.err)
+				b.err = fmt.Errorf("broker %d %s: %w", id, whyNoResponse(b.err), b.err)
 			}
 			responded <- i
 			<-listed
@@ -111,9 +111,12 @@ func (c *Client) DescribeMoves(ctx context.Context) (m *Moves, incomplete, err e
 	close(listed)
 	throttled, incomplete := throttledReplicas(ctx, source, running)
 	requests.Wait()
-	if Denied(err) {
+	switch {
+	case Denied(err):
 		return nil, nil, err
-	} else if err != nil {
+	case Unauthenticated(err): // the controller is asked on a new connection, and the earlier ones outlive a password
+		incomplete = errors.Join(fmt.Errorf("reassignments and self-repair are unknown, because a broker %s: %w", credentialsRejected, err), incomplete)
+	case err != nil:
 		incomplete = errors.Join(fmt.Errorf("no active controller responds, so reassignments or self-repair are unknown: %w", err), incomplete)
 	}
 	m.collect(ids, found, running, throttled)

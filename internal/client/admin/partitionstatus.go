@@ -150,7 +150,7 @@ func (reports serviceReports) status(name string, p *kmsg.MetadataResponseTopicP
 	id, leader := topic.Partition{Topic: name, Partition: p.Partition}, reports.from[p.Leader]
 	switch obstacle, err := leader.obstacles[id], leader.Errors[id]; {
 	case leader.failure != nil:
-		return StatusUnknown, fmt.Sprintf("the leader, broker %d, does not respond (%v)", p.Leader, leader.failure)
+		return StatusUnknown, fmt.Sprintf("the leader, broker %d, %s (%v)", p.Leader, whyNoResponse(leader.failure), leader.failure)
 	case claimed == StatusUnderMinISR && leader.doubt == "":
 		return claimed, ""
 	case obstacle != "":
@@ -164,7 +164,7 @@ func (reports serviceReports) status(name string, p *kmsg.MetadataResponseTopicP
 	}
 	for _, follower := range p.ISR {
 		if failure := reports.from[follower].failure; failure != nil {
-			return StatusUnknown, fmt.Sprintf("the in-sync replica on broker %d does not respond (%v)", follower, failure)
+			return StatusUnknown, fmt.Sprintf("the in-sync replica on broker %d %s (%v)", follower, whyNoResponse(failure), failure)
 		}
 		if obstacle := reports.from[follower].followed.obstacles[id]; obstacle != "" {
 			return StatusImpaired, human.Printable(obstacle)

@@ -61,6 +61,9 @@ func (c *Client) responsiveBroker(ctx context.Context) (promptBroker, *clusterSt
 	resp, i, err := firstSuccess(ctx, cancel, len(candidates), hedgeDelay, func(i int) (*kmsg.MetadataResponse, error) {
 		return ping(ctx, promptBroker{candidates[i]})
 	})
+	if Unauthenticated(err) {
+		return promptBroker{}, nil, fmt.Errorf("a broker %s: %w", credentialsRejected, err)
+	}
 	if err != nil {
 		return promptBroker{}, nil, fmt.Errorf("%w: %w", errNoBroker, err)
 	}

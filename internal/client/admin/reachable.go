@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
@@ -128,6 +129,9 @@ func (c *Client) Plan(ctx context.Context, plan func(context.Context) error) err
 		return err
 	}
 	ids := slices.Sorted(maps.Keys(c.outage.brokers))
+	if first := c.outage.brokers[ids[0]]; Unauthenticated(first) {
+		return fmt.Errorf("the change cannot be checked, so nothing was changed: %w", first)
+	}
 	return fmt.Errorf("the change cannot be checked, so nothing was changed. The brokers %v are unavailable, and the cluster may have no "+
 		"active controller: %w", ids, c.outage.brokers[ids[0]])
 }
@@ -224,7 +228,15 @@ func (e unreachableError) Error() string {
 	if e.hangs() {
 		return fmt.Sprintf("%s did not respond within %v", e.address, reachTimeout)
 	}
+	if Unauthenticated(e.cause) {
+		return fmt.Sprintf("%s %s: %s", e.address, credentialsRejected, contactFailure(e.cause))
+	}
 	return fmt.Sprintf("%s is unreachable: %s", e.address, contactFailure(e.cause))
+}
+
+// Is lets Unauthenticated see the cause.
+func (e unreachableError) Is(target error) bool {
+	return target == kerr.SaslAuthenticationFailed && Unauthenticated(e.cause)
 }
 
 // Temporary makes franz-go repeat a request. One that any broker can serve then goes to the next broker.

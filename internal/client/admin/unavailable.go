@@ -75,6 +75,9 @@ func (c *Client) leadersFrom(ctx context.Context, s *clusterState, brokers []int
 func (c *Client) checkLeader(ctx context.Context, s *clusterState, broker int32) []Problem {
 	const remedy = "fix its storage, or see docs/recovery.md#unavailable-partitions"
 	rejected, err := c.rejectedPartitions(ctx, s, broker)
+	if Unauthenticated(err) {
+		return []Problem{contactProblem(broker, err)}
+	}
 	if err != nil {
 		label := fmt.Sprintf("partitions that may be unavailable (their leader, broker %d, does not return their offsets: %s)", broker, contactFailure(err))
 		return s.partitionProblem(problem.PartitionsUnavailable, label, remedy, func(p kadm.PartitionDetail) bool { return p.Leader == broker })

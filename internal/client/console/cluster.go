@@ -183,6 +183,8 @@ func brokerRowOf(o *admin.Overview, n admin.Node) brokerRow {
 	switch b := o.Brokers[n.ID]; {
 	case b == nil:
 		row.Status, row.Class = "Offline", "bad"
+	case admin.Unauthenticated(b.Err):
+		row.Status, row.Class = "Rejects credentials", "warn"
 	case !b.Responded():
 		row.Status, row.Class = "Not responding", "bad"
 	case b.TimeSeries != nil:

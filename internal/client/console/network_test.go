@@ -7,12 +7,14 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
 	"github.com/gregor-kafka/gregor/internal/support/security"
@@ -198,5 +200,40 @@ func TestChangedPasswordIsNoLostQuorum(t *testing.T) {
 		f.setPassword("admin", "new")
 		time.Sleep(10 * time.Second)
 		f.get("").hides("gregor cluster recover", "no active controller").shows("reject this client's credentials")
+		f.get("reassignments").hides("no active controller", "No replicas are moving").shows("rejects this client's credentials")
+	})
+}
+
+func TestChangedPasswordIsNoOutage(t *testing.T) {
+	withBrokerConsole(t, 2, "SASL_PLAINTEXT", "listener.name.l.sasl.enabled.mechanisms=SCRAM-SHA-256", func(f *brokerFixture) {
+		f.addTopic("orders", 2, nil)
+		f.setPassword("admin", "old")
+		connect := func() *admin.Client {
+			c, err := admin.Connect(f.Context(), admin.Brokers{
+				Addresses: []string{"n1:9094"}, Dial: f.brokers.Dial,
+				Credentials: &admin.Credentials{Mechanism: "SCRAM-SHA-256", User: "admin", Secret: security.Hide("old")},
+			})
+			f.must(err)
+			f.Cleanup(c.Close)
+			return c
+		}
+		toAll, toFirst := connect(), connect()
+		_, err := toAll.CanStop(f.Context(), 2)
+		f.must(err)
+		f.setPassword("admin", "new")
+		for _, c := range []*admin.Client{toAll, toFirst} {
+			if check, err := c.CanStop(f.Context(), 2); !admin.Unauthenticated(err) {
+				f.Errorf("got %+v and %v, want the rejection", check, err)
+			}
+			cluster, err := c.DescribeCluster(f.Context())
+			if admin.Unauthenticated(err) {
+				continue
+			}
+			f.must(err)
+			blamesCluster := func(p admin.Problem) bool { return p.Kind != admin.Unauthorized }
+			if len(cluster.Problems) == 0 || slices.ContainsFunc(cluster.Problems, blamesCluster) {
+				f.Errorf("got %+v, want only the rejection", cluster.Problems)
+			}
+		}
 	})
 }
