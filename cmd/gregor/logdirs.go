@@ -2,11 +2,13 @@ package main
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 func logDirsCommand() *cobra.Command {
@@ -15,8 +17,13 @@ func logDirsCommand() *cobra.Command {
 	var selected []admin.Selection
 	f.add(&cobra.Command{
 		Use: "list [NODE...]", Short: "Show the status, size and free space of each log directory", Args: nodeIDs(&nodes),
+		Long: `Show the status, size and free space of each log directory.
+
+The status is online, cordoned (it gets no new replicas), slow, full, stalled (a write does not return), offline,
+or unknown (the broker cannot read the size of its volume). A warning has the reason for the last five. Warnings
+also name offline replicas, and the brokers whose directories are missing because they are offline.`,
 		Example: "  gregor log-dirs list",
-	}, show(render.LogDirs, func(c *call) ([]admin.LogDir, error) { return c.client.ListLogDirs(c.ctx, nodes...) }))
+	}, show(render.LogDirs, func(c *call) ([]admin.LogDir, error) { return listLogDirs(c, nodes) }))
 	f.add(&cobra.Command{
 		Use: "describe [TOPIC[:PARTITION,...]...]", Short: "Show the log directory and the size of each replica", Args: selections(0, &selected),
 		Long: `Show the log directory and the size of each replica. A future log is the copy that a running move is writing,
@@ -110,4 +117,19 @@ func dirMoves(throttle *uint64, makePlan func(*call) (*admin.DirMovePlan, error)
 		planText: render.DirMovePlan, doneText: render.MovedReplicas,
 		empty: func(plan *admin.DirMovePlan) bool { return len(plan.Moves) == 0 },
 	}
+}
+
+// listLogDirs returns the log directories, and warns of those that have problems or are missing.
+func listLogDirs(c *call, nodes []int32) ([]admin.LogDir, error) {
+	dirs, err := c.client.ListLogDirs(c.ctx, nodes...)
+	for _, f := range admin.DirFindings(dirs) {
+		fmt.Fprintln(c.cmd.ErrOrStderr(), "warning:", human.Printable(f.Message))
+	}
+	if len(nodes) == 0 && len(dirs) > 0 {
+		offline, _ := c.client.OfflineBrokers(c.ctx) // the listing is useful without them
+		for _, id := range offline {
+			fmt.Fprintf(c.cmd.ErrOrStderr(), "warning: the log directories of broker %d are missing, because it is offline or fenced\n", id)
+		}
+	}
+	return dirs, err
 }

@@ -85,7 +85,8 @@ func addTopicsDescribe(f *adminFamily) {
 
 The status is ok, under-replicated, under-min-isr (writes with acks=all are rejected), offline (no leader),
 impaired (a replica reports that some reads or writes fail) or unknown (the leader or an in-sync replica does
-not respond, or the leader has no contact with the controller). A warning has the reason for the last two.`,
+not respond, or the leader has no contact with the controller). A warning has the reason for the last two.
+A replica that a reassignment is still copying does not count for the status, and is named after it.`,
 		Example: "  gregor topics describe orders\n  gregor topics describe --unhealthy",
 	}, show(render.Topics, func(c *call) ([]admin.Topic, error) {
 		list, err := c.client.DescribeTopicsWith(c.ctx, o, c.args...)

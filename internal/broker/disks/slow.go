@@ -55,7 +55,7 @@ func (n Node) awaited(path string) (progress int64, waiting bool) {
 func (w *Watch) SlowProblems(all []logdir.Status) (list []problem.Problem) {
 	for _, d := range all {
 		if cause := w.whySlow(d); cause != "" {
-			list = append(list, problem.DiskSlow.New(cause, "check the device and its load"))
+			list = append(list, problem.DiskSlow.New(cause, "check the device and its load").InDir(d.Path))
 		}
 	}
 	return list

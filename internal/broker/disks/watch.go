@@ -167,7 +167,7 @@ func (w *Watch) OnStall() <-chan struct{} { return w.current.Load().onStall }
 // Problems describes the directories that are full or stalled.
 func (w *Watch) Problems() (list []problem.Problem) {
 	for _, p := range w.current.Load().problems {
-		list = append(list, w.explain(p))
+		list = append(list, w.explain(p).InDir(p.path))
 	}
 	return list
 }

@@ -42,7 +42,7 @@ func Frozen(err error) problem.Problem {
 func Storage(logs *logdir.Manager, watch *disks.Watch, q *quorum.Quorum) (list []problem.Problem) {
 	for _, d := range logs.Statuses() {
 		if d.Err != nil {
-			list = append(list, problem.DiskOffline.New(fmt.Sprintf("log directory %s is offline: %v", d.Path, d.Err), "repair or replace the disk, then restart the broker"))
+			list = append(list, problem.DiskOffline.New(fmt.Sprintf("log directory %s is offline: %v", d.Path, d.Err), "repair or replace the disk, then restart the broker").InDir(d.Path))
 		}
 	}
 	list = append(list, watch.Problems()...)

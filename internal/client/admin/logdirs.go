@@ -73,16 +73,36 @@ func problemsIn(id int32, resp *kmsg.DescribeLogDirsResponse) (list []brokerProb
 	} else {
 		reported = offlineDirProblems(resp)
 	}
-	for _, p := range reported {
+	for _, p := range append(reported, unreadableDirProblems(resp)...) {
 		list = append(list, brokerProblem{reportedProblem(id, node, p), id, p})
 	}
 	return list, nil
 }
 
+// volumeSizesVersion is the first version of DescribeLogDirs that has the size of each volume (KIP-827).
+const volumeSizesVersion = 4
+
+// unreadableDirProblems finds the directories that are gone although they are online. An idle broker does not notice that.
+func unreadableDirProblems(resp *kmsg.DescribeLogDirsResponse) (list []problem.Problem) {
+	for _, d := range resp.Dirs {
+		if resp.Version >= volumeSizesVersion && d.ErrorCode == 0 && d.TotalBytes < 0 {
+			p := problem.DiskUnreadable.New(fmt.Sprintf("the size of the volume of log directory %s cannot be read", d.Dir),
+				"check that the directory exists and is accessible")
+			p.Dir = d.Dir
+			list = append(list, p)
+		}
+	}
+	return list
+}
+
+const offlineDirRemedy = "repair or replace the disk, then restart the broker"
+
 func offlineDirProblems(resp *kmsg.DescribeLogDirsResponse) (list []problem.Problem) {
 	for _, d := range resp.Dirs {
 		if d.ErrorCode == kerr.KafkaStorageError.Code {
-			list = append(list, problem.DiskOffline.New(fmt.Sprintf("log directory %s is offline", d.Dir), "repair or replace the disk, then restart the broker"))
+			p := problem.DiskOffline.New(fmt.Sprintf("log directory %s is offline", d.Dir), offlineDirRemedy)
+			p.Dir = d.Dir // a path on the broker's machine, which InDir would resolve on this one
+			list = append(list, p)
 		}
 	}
 	return list

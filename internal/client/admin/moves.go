@@ -43,6 +43,8 @@ type AddingReplica struct {
 	Copied    int64 `json:"copied"`    // in bytes
 	Lag       int64 `json:"lag"`       // in offsets
 	Throttled bool  `json:"throttled"` // the topic lists it in follower.replication.throttled.replicas
+
+	Obstacle string `json:"obstacle,omitempty"` // why it is not being copied, or why its progress is unknown
 }
 
 // A RunningDirMove is the move of a replica to another log directory of its broker.
@@ -160,7 +162,9 @@ func (m *Moves) collect(ids []int32, found []brokerMoves, running runningMoves, 
 		broker int32
 	}
 	sizes, ends := map[replicaID]int64{}, map[replicaID]int64{}
+	brokers := map[int32]*brokerMoves{}
 	for i, b := range found {
+		brokers[ids[i]] = &found[i]
 		m.DirMoves = append(m.DirMoves, b.listing.dirMoves()...)
 		if t := b.throttle; max(t.Leader, t.Follower, t.LogDirs) != Unknown {
 			m.Throttles = append(m.Throttles, t)
@@ -193,10 +197,44 @@ func (m *Moves) collect(ids []int32, found []brokerMoves, running runningMoves, 
 			if end := of(ends, id); end != Unknown && move.LogEnd != Unknown {
 				a.Lag = max(move.LogEnd-end, 0)
 			}
+			a.Obstacle = moveObstacle(brokers, move, id)
 			move.Adding = append(move.Adding, a)
 		}
 		m.Reassignments = append(m.Reassignments, move)
 	}
+}
+
+// moveObstacle returns AddingReplica.Obstacle for one target of a move. online has the reports of the online brokers.
+func moveObstacle(online map[int32]*brokerMoves, move RunningMove, target int32) string {
+	b := online[target]
+	switch {
+	case b == nil:
+		return fmt.Sprintf("broker %d is offline; start it, or run gregor cluster cancel %s:%d", target, move.Partition.Topic, move.Partition.Partition)
+	case b.silent:
+		return fmt.Sprintf("broker %d %s", target, whyNoResponse(b.err))
+	case !slices.ContainsFunc(move.From, func(id int32) bool { return online[id] != nil }):
+		return "all brokers that have the partition are offline"
+	}
+	if dir := b.listing.failedDirOf(move.Partition); dir != nil {
+		return fmt.Sprintf("broker %d: %s", target, dir.Reason)
+	}
+	return ""
+}
+
+// failedDirOf returns the directory of one broker that has a partition's log, if that directory has failed. If the broker
+// lists no such log, it returns any failed directory, because an offline one lists no logs.
+func (l *dirListing) failedDirOf(p topic.Partition) *LogDir {
+	for i := range l.dirs {
+		dir := &l.dirs[i]
+		if !dir.Status.Failed() {
+			continue
+		}
+		log := slices.IndexFunc(l.replicas, func(r Replica) bool { return r.Partition == p && !r.Future })
+		if log < 0 || l.replicas[log].Path == dir.Path {
+			return dir
+		}
+	}
+	return nil
 }
 
 // throttledReplicas returns the entries of follower.replication.throttled.replicas of the topics that are being reassigned.

@@ -57,6 +57,7 @@ type ReplicaPosition struct {
 	Leader   bool      `json:"leader"`
 	InSync   bool      `json:"inSync"`
 	Offline  bool      `json:"offline"`
+	Adding   bool      `json:"adding,omitempty"` // a reassignment is adding it
 	End      int64     `json:"logEndOffset"`
 	Lag      int64     `json:"lag"`               // in offsets, behind the leader's log end offset
 	CaughtUp time.Time `json:"caughtUp,omitzero"` // when a lagging replica last had all records; only gregor reports it
@@ -99,20 +100,24 @@ func (c *Client) InspectPartition(ctx context.Context, id topic.Partition) (*Par
 		Topic: id.Topic, Partition: id.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,
 		LogStart: Unknown, LastStable: Unknown, HighWatermark: Unknown, End: Unknown, Groups: []GroupPosition{}, Producers: []PartitionProducer{},
 	}
+	offline := offlineReplicas(s.brokers, p.Replicas, p.OfflineReplicas)
 	for _, broker := range p.Replicas {
-		_, online := s.brokers[broker]
 		d.Replicas = append(d.Replicas, ReplicaPosition{
-			Broker: broker, Leader: broker == p.Leader, InSync: slices.Contains(p.ISR, broker), Offline: !online || slices.Contains(p.OfflineReplicas, broker),
+			Broker: broker, Leader: broker == p.Leader, InSync: slices.Contains(p.ISR, broker), Offline: slices.Contains(offline, broker),
 			End: Unknown, Lag: Unknown, Size: Unknown,
 		})
 	}
 	var requests sync.WaitGroup
 	var sizes dirListing
+	var adding []int32
 	requests.Go(func() { d.GroupsErr = c.loadGroupPositions(ctx, d, id) })
 	requests.Go(func() { sizes = c.replicaSizes(ctx, s, p) })
-	requests.Go(func() { d.Status, d.Reason = c.statusOf(ctx, s) })
+	requests.Go(func() { d.Status, d.Reason, adding = c.statusOf(ctx, s) })
 	c.loadLeaderView(ctx, d, id)
 	requests.Wait()
+	for i := range d.Replicas {
+		d.Replicas[i].Adding = slices.Contains(adding, d.Replicas[i].Broker)
+	}
 	d.derive(sizes)
 	return d, ctx.Err()
 }

@@ -91,13 +91,16 @@ func (c *Client) askReplicas(ctx context.Context, s *clusterState) serviceReport
 	return reports
 }
 
-// statusOf returns the status of the only partition of s, and the reason for StatusImpaired and StatusUnknown.
-func (c *Client) statusOf(ctx context.Context, s *clusterState) (_ PartitionStatus, reason string) {
+// statusOf returns the status of the only partition of s, and the reason for StatusImpaired and StatusUnknown. It also
+// returns the replicas that a reassignment is adding.
+func (c *Client) statusOf(ctx context.Context, s *clusterState) (_ PartitionStatus, reason string, adding []int32) {
 	ctx, cancel := c.statusStep(ctx)
 	defer cancel()
 	detail := s.partitions[0]
 	p := kmsg.MetadataResponseTopicPartition{Partition: detail.Partition, Leader: detail.Leader, Replicas: detail.Replicas, ISR: detail.ISR}
-	return c.askReplicas(ctx, s).status(detail.Topic, &p, 0)
+	reports := c.askReplicas(ctx, s)
+	status, reason := reports.status(detail.Topic, &p, 0)
+	return status, reason, reports.running[partitionID(detail)].AddingReplicas
 }
 
 func (r *serviceReport) fill(ctx context.Context, broker kmsg.Requestor, led, followed []topic.Partition) {

@@ -23,6 +23,11 @@ type LogDir struct {
 	Size     int64  `json:"size"`  // of the replicas, in bytes
 	Free     int64  `json:"free"`  // on the directory's volume, in bytes, or Unknown
 	Total    int64  `json:"total"` // of the directory's volume, in bytes, or Unknown
+
+	// A broker reports its problems only in a listing of all partitions or of none.
+	Status         DirStatus `json:"status"`
+	Reason         string    `json:"reason,omitempty"`         // with the remedy, unless Status is DirOnline
+	BrokerProblems []string  `json:"brokerProblems,omitempty"` // of disks and replicas, for which the broker names no directory
 }
 
 // A Replica is the log of a partition in one log directory.
@@ -74,8 +79,11 @@ func (c *Client) listDirs(ctx context.Context, brokers []int32, partitions []top
 }
 
 func (l *dirListing) add(broker int32, resp *kmsg.DescribeLogDirsResponse) {
+	diagnosis := diagnoseDirs(broker, resp)
 	for _, d := range resp.Dirs {
 		dir := LogDir{Broker: broker, Path: d.Dir, Online: d.ErrorCode == 0, Cordoned: d.IsCordoned, Free: d.UsableBytes, Total: d.TotalBytes}
+		dir.Status, dir.Reason = diagnosis.status(&d)
+		dir.BrokerProblems = diagnosis.ofBroker
 		l.replicas = slices.Grow(l.replicas, len(d.Topics))
 		for _, t := range d.Topics {
 			for _, p := range t.Partitions {
@@ -141,6 +149,12 @@ func (c *Client) ListLogDirs(ctx context.Context, brokers ...int32) ([]LogDir, e
 	}
 	l, err := c.listDirs(ctx, brokers, nil)
 	return l.dirs, err
+}
+
+// OfflineBrokers returns the registered brokers that are offline or fenced, whose log directories no listing has. Kafka names them
+// only since version 4.0.
+func (c *Client) OfflineBrokers(ctx context.Context) ([]int32, error) {
+	return promptly(ctx, c.fencedBrokers)
 }
 
 // DescribeReplicas returns the replicas of the selected partitions on the given brokers, sorted by partition and broker.

@@ -131,6 +131,7 @@ func (c *Client) measureTopics(ctx context.Context, withStarts bool) (list []Top
 		t := &m.Topics[i]
 		list[i].TopicSummary, list[i].LargestPartition = summarize(t, replicas[*t.Topic])
 		list[i].ID = uuid.UUID(t.TopicID).String()
+		list[i].ReplicationFactor = reports.running.replicationFactor(t)
 		list[i].addReports(t, reports)
 		list[i].Offsets = countOffsets(t, starts, reports)
 	}
@@ -178,9 +179,9 @@ func (m *TopicMeasurement) addReports(t *kmsg.MetadataResponseTopic, reports ser
 	}
 }
 
-// summarize returns the summary of a topic without its health, and the size of its largest partition.
+// summarize returns the summary of a topic without its health and its replication factor, and the size of its largest partition.
 func summarize(t *kmsg.MetadataResponseTopic, replicas []*Replica) (summary TopicSummary, largest int64) {
-	summary = TopicSummary{Name: *t.Topic, Internal: isInternal(t), Partitions: len(t.Partitions), ReplicationFactor: replicationFactor(t)}
+	summary = TopicSummary{Name: *t.Topic, Internal: isInternal(t), Partitions: len(t.Partitions)}
 	logs := make([]struct {
 		largest  int64
 		reported int

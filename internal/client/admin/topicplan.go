@@ -50,7 +50,7 @@ func (c *Client) outline(ctx context.Context, names []string) (list []TopicOutli
 		if err := topicFailure(&t); err != nil {
 			return nil, err
 		}
-		list = append(list, TopicOutline{*t.Topic, t.TopicID, len(t.Partitions), replicationFactor(&t)})
+		list = append(list, TopicOutline{*t.Topic, t.TopicID, len(t.Partitions), runningMoves{}.replicationFactor(&t)})
 	}
 	return list, nil
 }

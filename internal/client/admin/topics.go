@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/support/topic"
@@ -81,6 +82,28 @@ type Partition struct {
 
 	Status PartitionStatus `json:"status"`
 	Reason string          `json:"reason,omitempty"` // for StatusImpaired and StatusUnknown
+
+	// Adding has the replicas that a reassignment is adding. They are in Replicas, and do not count for Status until they are in sync.
+	Adding  []int32 `json:"addingReplicas,omitempty"`
+	Offline []int32 `json:"offlineReplicas,omitempty"` // their broker or their log directory is offline
+}
+
+// Joining reports whether a replica is outside the ISR only because a reassignment has not finished copying it.
+func (p *Partition) Joining(replica int32) bool {
+	return slices.Contains(p.Adding, replica) && !slices.Contains(p.ISR, replica)
+}
+
+// IsOffline reports whether the broker or the log directory of a replica is offline.
+func (p *Partition) IsOffline(replica int32) bool { return slices.Contains(p.Offline, replica) }
+
+// offlineReplicas returns the replicas whose broker or log directory is offline.
+func offlineReplicas(online map[int32]kgo.BrokerMetadata, replicas, reported []int32) (list []int32) {
+	for _, id := range replicas {
+		if _, ok := online[id]; !ok || slices.Contains(reported, id) {
+			list = append(list, id)
+		}
+	}
+	return list
 }
 
 // DescribeTopics describes the named topics, sorted by name. Without names it describes all except the internal ones.
@@ -124,8 +147,9 @@ func (c *Client) DescribeTopicsWith(ctx context.Context, o DescribeOptions, name
 		copies, _ = c.mirroredTopics(ctx) // the description is useful without them
 	}
 	reports, starts, sizes := c.surveyPartitions(ctx, m)
+	online := brokersOf(m)
 	for _, t := range m.Topics {
-		described := Topic{Name: *t.Topic, ID: uuid.UUID(t.TopicID).String(), ReplicationFactor: replicationFactor(&t), Configs: settings[*t.Topic].overrides}
+		described := Topic{Name: *t.Topic, ID: uuid.UUID(t.TopicID).String(), ReplicationFactor: reports.running.replicationFactor(&t), Configs: settings[*t.Topic].overrides}
 		described.PartitionCount, described.Mirror = len(t.Partitions), copies[*t.Topic]
 		for _, p := range t.Partitions {
 			status, reason := reports.status(*t.Topic, &p, settings[*t.Topic].minISR)
@@ -134,7 +158,9 @@ func (c *Client) DescribeTopicsWith(ctx context.Context, o DescribeOptions, name
 			}
 			id := topic.Partition{Topic: *t.Topic, Partition: p.Partition}
 			described.Partitions = append(described.Partitions, Partition{
-				p.Partition, p.Leader, p.LeaderEpoch, p.Replicas, p.ISR, valueOrUnknown(starts, id), reports.end(*t.Topic, &p), valueOrUnknown(sizes, id), status, reason,
+				Partition: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas, ISR: p.ISR,
+				Start: valueOrUnknown(starts, id), End: reports.end(*t.Topic, &p), Size: valueOrUnknown(sizes, id), Status: status, Reason: reason,
+				Adding: reports.running[id].AddingReplicas, Offline: offlineReplicas(online, p.Replicas, p.OfflineReplicas),
 			})
 		}
 		if !o.Unhealthy || len(described.Partitions) > 0 {
@@ -144,12 +170,13 @@ func (c *Client) DescribeTopicsWith(ctx context.Context, o DescribeOptions, name
 	return list, errors.Join(failures, ctx.Err())
 }
 
-// replicationFactor returns the lowest number of replicas of a topic's partitions. A reassignment raises the number
-// temporarily.
-func replicationFactor(t *kmsg.MetadataResponseTopic) (fewest int) {
+// replicationFactor returns the lowest number of replicas of a topic's partitions, without those that the running
+// moves are adding.
+func (running runningMoves) replicationFactor(t *kmsg.MetadataResponseTopic) (fewest int) {
 	for i, p := range t.Partitions {
-		if i == 0 || len(p.Replicas) < fewest {
-			fewest = len(p.Replicas)
+		n := topic.ReplicationFactor(p.Replicas, running[topic.Partition{Topic: *t.Topic, Partition: p.Partition}].AddingReplicas)
+		if i == 0 || n < fewest {
+			fewest = n
 		}
 	}
 	return fewest

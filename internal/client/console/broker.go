@@ -81,6 +81,9 @@ func brokerPage(r *request) (*page, error) {
 		p.note("Log directories are missing", incomplete)
 		for _, d := range data.Disks {
 			v.Disks = append(v.Disks, diskViewOf(d))
+			if d.Status == admin.DirSlow { // the other statuses are among the problems
+				v.Notices = append(v.Notices, clusterNoticeOf("warn", "Warning", d.Reason))
+			}
 		}
 		v.Notices = append(v.Notices, diskNotices(data.Disks)...)
 	}

@@ -320,11 +320,7 @@ func TestClusterWithoutPermission(t *testing.T) {
 
 func TestReassignmentsPage(t *testing.T) {
 	withConsole(t, 3, "replica.fetch.max.bytes=20000", func(f *fixture) {
-		_, err := f.admin.CreateTopics(f.Context(), admin.CreateOptions{Partitions: 3, ReplicationFactor: 1}, "orders")
-		f.must(err)
-		f.clusterLoad("orders", 50)
-		plan, err := f.admin.PlanDrain(f.Context(), 3)
-		f.must(err)
+		plan := f.planLoadedDrain()
 		done := make(chan error)
 		go func() { done <- f.admin.Reassign(f.Context(), plan, admin.ReassignOptions{Throttle: 10 << 10}) }()
 		time.Sleep(20 * time.Second)

@@ -2,6 +2,7 @@ package console
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
@@ -11,6 +12,9 @@ import (
 
 // diskWarningTime is how soon a disk must be full for its forecast to be a warning.
 const diskWarningTime = 24 * time.Hour
+
+// fullNow is diskView.FullIn for a disk that is already full.
+const fullNow = "full now"
 
 // A diskView is the argument of the template "disk".
 type diskView struct {
@@ -23,6 +27,9 @@ type diskView struct {
 	Urgent  bool
 	Chart   *chart
 }
+
+// Badge returns the status as a label.
+func (v diskView) Badge() string { return strings.ToUpper(string(v.Status[:1])) + string(v.Status[1:]) }
 
 func disksPage(r *request) (*page, error) {
 	disks, incomplete, err := r.client.DescribeDisks(r.ctx)
@@ -37,7 +44,7 @@ func disksPage(r *request) (*page, error) {
 		Notices []clusterNotice
 		List    *list[admin.Disk]
 		Disks   []diskView
-	}{Notices: diskNotices(disks), List: l}
+	}{Notices: append(dirNotices(disks), diskNotices(disks)...), List: l}
 	for _, d := range l.Rows {
 		v.Disks = append(v.Disks, diskViewOf(*d))
 	}
@@ -53,7 +60,14 @@ func diskFigures(d admin.Disk) diskView {
 		v.Used, v.Percent = d.Total-d.Free, percent(d.Total-d.Free, d.Total)
 	}
 	f := d.Forecast
-	if f == nil {
+	switch {
+	case d.Status == admin.DirFull:
+		v.FullIn, v.Urgent, v.Basis = fullNow, true, "The broker rejects appends until space is free."
+		return v
+	case d.Status == admin.DirStalled, d.Status == admin.DirUnknown:
+		v.Basis = "No forecast while the directory is in this state."
+		return v
+	case f == nil:
 		v.Basis = "No forecast: it needs the history that gregor brokers keep."
 		return v
 	}
@@ -71,7 +85,7 @@ func diskFigures(d admin.Disk) diskView {
 		v.Basis = fmt.Sprintf("No forecast yet: it needs %s of history, and the broker has %s.", diskTime(int64(timeseries.ForecastBasisMin.Seconds())), basis)
 	}
 	if d.Free >= 0 && d.Free < d.TimeSeries.Reserve {
-		v.FullIn, v.Urgent, v.Basis = "full now", true, "The broker rejects appends, because less than "+human.Bytes(d.TimeSeries.Reserve)+" is free."
+		v.FullIn, v.Urgent, v.Basis = fullNow, true, "The broker rejects appends, because less than "+human.Bytes(d.TimeSeries.Reserve)+" is free."
 	}
 	return v
 }
@@ -119,10 +133,26 @@ func fullestDisk(disks []admin.Disk) (fullest *diskView) {
 	return fullest
 }
 
+// dirNotices returns a notice for each directory that has a problem now, also if it is on another page of the list.
+func dirNotices(disks []admin.Disk) (list []clusterNotice) {
+	dirs := make([]admin.LogDir, len(disks))
+	for i, d := range disks {
+		dirs[i] = d.LogDir
+	}
+	for _, f := range admin.DirFindings(dirs) {
+		if f.Failure {
+			list = append(list, clusterNoticeOf("bad", "Problem", f.Message))
+		} else {
+			list = append(list, clusterNoticeOf("warn", "Warning", f.Message))
+		}
+	}
+	return list
+}
+
 // diskNotices returns a warning for each disk that will be full within diskWarningTime.
 func diskNotices(disks []admin.Disk) (list []clusterNotice) {
 	for _, d := range disks {
-		if v := diskFigures(d); v.Urgent && d.Free >= d.TimeSeries.Reserve { // a full disk is one of the cluster's problems
+		if v := diskFigures(d); v.Urgent && v.FullIn != fullNow { // a full disk is one of the cluster's problems
 			list = append(list, clusterNoticeOf("warn", "Warning", fmt.Sprintf("the disk of %s on broker %d will be full in %s if it grows as in the last %s: "+
 				"enlarge it, lower the retention or move replicas", d.Path, d.Broker, v.FullIn, diskTime(d.Forecast.BasisSeconds))))
 		}

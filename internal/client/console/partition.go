@@ -208,6 +208,16 @@ func (v *partitionView) Until(t time.Time) string {
 	}
 }
 
+// Joining returns the number of replicas that a reassignment is still copying.
+func (v *partitionView) Joining() (n int) {
+	for _, r := range v.Replicas {
+		if r.Adding && !r.InSync {
+			n++
+		}
+	}
+	return n
+}
+
 // InSync returns the size of the ISR.
 func (v *partitionView) InSync() (n int) {
 	for _, r := range v.Replicas {

@@ -291,7 +291,7 @@ func (g *logDrawing) addReplicas(d *admin.PartitionDetail) {
 	band := logBand{Title: "Replicas"}
 	for _, r := range d.Replicas {
 		class := "replica"
-		if !r.InSync {
+		if !r.InSync && !r.Adding {
 			class = "lagging"
 		}
 		lane := g.position(d.LogStart, r.End, d.End, r.Lag, class)
@@ -301,6 +301,8 @@ func (g *logDrawing) addReplicas(d *admin.PartitionDetail) {
 			lane.Badge = "leader"
 		case r.Offline:
 			lane.Badge, lane.Level = "offline", "bad"
+		case !r.InSync && r.Adding:
+			lane.Badge = "moving here"
 		case !r.InSync:
 			lane.Badge, lane.Level = "out of sync", "warn"
 		}

@@ -43,6 +43,7 @@ type topicView struct {
 	GroupsIncomplete bool
 	LargestSize      int64
 	Unhealthy        int
+	Moving           int // partitions to which a reassignment is adding replicas
 }
 
 // A topicPartition is a row in the list of a topic's partitions.
@@ -87,6 +88,9 @@ func (r *request) partitionsPage(name string) (*page, error) {
 		v.LargestSize = max(v.LargestSize, partition.Size)
 		if partition.Status != admin.StatusOK {
 			v.Unhealthy++
+		}
+		if len(partition.Adding) > 0 {
+			v.Moving++
 		}
 	}
 	d.Records = r.session.countRecords(r.ctx, topicExtent{d.Name, d.ID, ends, d.Offsets, d.Size})[0]

@@ -10,6 +10,15 @@ var (
 	// What to do: Repair or [replace the disk](recovery.md#replace-a-disk), and restart the broker.
 	DiskOffline = define("disk-offline", Disk, Error)
 
+	// A broker cannot read the size of the volume of a log directory, usually because the directory was removed or unmounted.
+	// Only the commands and the console report this.
+	//
+	// By itself: The directory goes offline when a write to it fails.
+	//
+	// What to do: Check that the directory exists and is accessible. If it is gone,
+	// [replace the disk](recovery.md#replace-a-disk).
+	DiskUnreadable = define("disk-unreadable", Disk, Warning)
+
 	// A disk is full. Producers get KAFKA_STORAGE_ERROR.
 	//
 	// By itself: Other in-sync replicas take over. Retention continues, and writes resume when space is free.

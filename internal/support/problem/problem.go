@@ -4,6 +4,7 @@ package problem
 
 import (
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -15,6 +16,9 @@ type Problem struct {
 	Severity Severity `json:"severity"`
 	Cause    string   `json:"cause"`
 	Remedy   string   `json:"remedy"`
+
+	// Dir is set if the problem concerns one log directory. It is the absolute path, as in DescribeLogDirs.
+	Dir string `json:"dir,omitempty"`
 
 	// Partitions is set if the problem concerns only some partitions. MorePartitions means that the list was cut.
 	Partitions     []string `json:"partitions,omitempty"`
@@ -90,6 +94,15 @@ func Kinds() []Kind {
 // AsNotice returns p as a notice, for a situation in which no client is affected and no data is at risk.
 func (p Problem) AsNotice() Problem {
 	p.Severity = Notice
+	return p
+}
+
+// InDir returns p restricted to a log directory.
+func (p Problem) InDir(path string) Problem {
+	p.Dir = path
+	if absolute, err := filepath.Abs(path); err == nil {
+		p.Dir = absolute
+	}
 	return p
 }
 

@@ -10,12 +10,14 @@ import (
 // LogDirs returns a table with one row per log directory.
 func LogDirs(list []admin.LogDir) string {
 	return table("BROKER,DIRECTORY,STATUS,REPLICAS,SIZE,FREE,TOTAL", list, func(d admin.LogDir) []any {
-		status := "online"
-		if !d.Online {
-			return []any{d.Broker, d.Path, "offline", "", "", "", ""}
-		}
-		if d.Cordoned {
+		status := string(d.Status)
+		switch {
+		case !d.Online:
+			return []any{d.Broker, d.Path, status, "", "", "", ""}
+		case d.Cordoned && d.Status == admin.DirOnline:
 			status = "cordoned"
+		case d.Cordoned:
+			status += ", cordoned"
 		}
 		return []any{d.Broker, d.Path, status, d.Replicas, sizeCell(d.Size), sizeCell(d.Free), sizeCell(d.Total)}
 	})

@@ -20,6 +20,13 @@ func Moves(m *admin.Moves) string {
 		text += "reassignments:\n" + indent(table("PARTITION,FROM,TO,SIZE,COPIED", m.Reassignments, func(r admin.RunningMove) []any {
 			return []any{r.Partition, r.From, r.To, size(r.Size), size(leastCopied(r))}
 		}))
+		for _, r := range m.Reassignments {
+			for _, a := range r.Adding {
+				if a.Obstacle != "" {
+					text += indent(fmt.Sprintf("%v waits: %s\n", r.Partition, human.Printable(a.Obstacle)))
+				}
+			}
+		}
 	}
 	if len(m.DirMoves) > 0 {
 		text += "moves between log directories:\n" + indent(table("PARTITION,BROKER,FROM,TO,SIZE,COPIED", m.DirMoves, func(d admin.RunningDirMove) []any {

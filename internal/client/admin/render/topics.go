@@ -147,10 +147,25 @@ func Topics(list []admin.Topic) string {
 			b.WriteString(", " + strings.Join(configs, " "))
 		}
 		b.WriteString("\n" + indent(table("PARTITION,LEADER,EPOCH,REPLICAS,ISR,START,END,SIZE,STATUS", t.Partitions, func(p admin.Partition) []any {
-			return []any{p.Partition, p.Leader, p.LeaderEpoch, p.Replicas, p.ISR, offsetCell(p.Start), offsetCell(p.End), sizeCell(p.Size), p.Status}
+			return []any{p.Partition, p.Leader, p.LeaderEpoch, p.Replicas, p.ISR, offsetCell(p.Start), offsetCell(p.End), sizeCell(p.Size), partitionStatus(&p)}
 		})))
 	}
 	return b.String()
+}
+
+// partitionStatus returns the status, followed by the replicas that a reassignment is still copying.
+func partitionStatus(p *admin.Partition) string {
+	text := string(p.Status)
+	for _, id := range p.Replicas {
+		switch {
+		case !p.Joining(id):
+		case p.IsOffline(id):
+			text += fmt.Sprintf(", move to broker %d waits (offline)", id)
+		default:
+			text += fmt.Sprintf(", moving to broker %d", id)
+		}
+	}
+	return text
 }
 
 func offsetCell(offset int64) any {
