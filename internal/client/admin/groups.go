@@ -160,6 +160,9 @@ func (c *Client) group(ctx context.Context, id string) (g *Group, err error) {
 
 func (c *Client) classicGroup(ctx context.Context, id string) (*Group, error) {
 	described, err := c.adm().DescribeGroups(ctx, id)
+	if errors.Is(err, kerr.GroupAuthorizationFailed) { // kadm's message is about shards, and does not name the group
+		return nil, groupError(id, kerr.GroupAuthorizationFailed)
+	}
 	d := described[id]
 	if d.State == "Dead" || errors.Is(d.Err, kerr.GroupIDNotFound) {
 		return nil, groupError(id, ErrNoGroup)

@@ -86,6 +86,9 @@ func (c *Client) SurveyTransactions(ctx context.Context) (s TransactionSurvey, i
 	for _, o := range suspects {
 		o.Unchecked = !o.Hanging && (listErr != nil || hangingErr != nil)
 	}
+	if listErr == nil && hangingErr == nil { // otherwise the survey is already marked as incomplete
+		listErr = c.checkTransactionVisibility(limited)
+	}
 	return s, errors.Join(listErr, openErr, hangingErr, c.CheckTopicVisibility(limited)), ctx.Err()
 }
 

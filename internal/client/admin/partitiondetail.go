@@ -175,7 +175,10 @@ func (c *Client) loadGroupPositions(ctx context.Context, d *PartitionDetail, id 
 		}
 	}
 	slices.SortStableFunc(d.Groups, func(a, b GroupPosition) int { return cmp.Compare(a.Committed, b.Committed) })
-	return cmp.Or(err, incomplete)
+	if err := cmp.Or(err, incomplete); err != nil {
+		return err
+	}
+	return c.CheckGroupVisibility(ctx)
 }
 
 // loadLeaderView sets the log, the producers and the offsets of the partition and its replicas.

@@ -2,9 +2,11 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -40,6 +42,8 @@ func (c *Client) ProduceOne(ctx context.Context, r kgo.Record) (offset int64, _ 
 		return r.Offset, nil
 	case ctx.Err() != nil:
 		return Unknown, fmt.Errorf("topic %s did not acknowledge the record, which may have been written: %w", r.Topic, ctx.Err())
+	case errors.Is(err, kerr.ClusterAuthorizationFailed): // InitProducerId's error for a user who may write to no topic
+		err = withMessage(err, "producing needs the permission Write on the topic")
 	}
 	return Unknown, topicError(r.Topic, err, "")
 }

@@ -101,6 +101,18 @@ func (c *Client) CheckGroupVisibility(ctx context.Context) error {
 	return nil
 }
 
+// checkTransactionVisibility returns an error if a list of all transactional IDs may lack some.
+func (c *Client) checkTransactionVisibility(ctx context.Context) error {
+	source, _, err := c.responsiveBroker(ctx)
+	if err == nil {
+		err = requireAllTransactionalIDs(ctx, source)
+	}
+	if Denied(err) {
+		return fmt.Errorf("only the transactional IDs that this user may describe are included, not all: %w", err)
+	}
+	return err
+}
+
 // fencedBrokers returns the registered brokers that Metadata leaves out. Kafka lists them since version 4.0.
 func (c *Client) fencedBrokers(ctx context.Context) (ids []int32, _ error) {
 	req := kmsg.NewPtrDescribeClusterRequest()

@@ -80,6 +80,9 @@ func surveyGroups(ctx context.Context, s *session, previous groupSurvey) (next g
 	next.times = cmp.Or(previous.times, new(admin.RecordTimes))
 	var list []admin.GroupSummary
 	list, next.incomplete, err = s.client.SummarizeGroups(ctx, admin.LagOptions{Seconds: true, Times: next.times})
+	if err == nil && next.incomplete == nil {
+		next.incomplete = s.client.CheckGroupVisibility(ctx)
+	}
 	next.rows = make([]groupRow, len(list))
 	for i, g := range list {
 		g.Partitions = nil

@@ -12,6 +12,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
@@ -155,5 +157,31 @@ func TestViewsWithUntrustedNames(t *testing.T) {
 			var twin any
 			f.json(target, &twin)
 		}
+	})
+}
+
+func TestHiddenGroupsAndTransactionsAreNotAbsent(t *testing.T) {
+	withConsole(t, 1, viewsAuthorizer, func(f *fixture) {
+		const hidesGroups, hidesIDs = "only the groups that this user may describe", "only the transactional IDs that this user may describe"
+		f.createTopic("orders", 1)
+		f.must(f.transactionsBegin("checkout", "orders", 0).EndTransaction(f.Context(), kgo.TryCommit))
+		var offsets kadm.Offsets
+		offsets.AddOffset("orders", 0, 1, -1)
+		f.must(kadm.NewClient(f.client()).CommitAllOffsets(f.Context(), "billing", offsets))
+		groupPages := []string{"groups", "topic?name=orders", "partition?topic=orders&partition=0"}
+		for _, target := range groupPages {
+			f.page(target).shows("billing").hides(hidesGroups)
+		}
+		f.page("transactions").shows("checkout").hides(hidesIDs)
+
+		for _, resource := range []string{"group:billing", "transactionalid:checkout", "cluster"} {
+			f.viewsAddACL(acl.Allow, "alice", "describe", resource)
+		}
+		time.Sleep(2 * time.Minute) // until the lists are loaded again
+		for _, target := range groupPages {
+			f.page(target).shows(hidesGroups).hides("billing classic", "No group subscribes", "No group has an offset")
+		}
+		f.page("transactions").shows(hidesIDs).hides("checkout")
+		f.get("group?id=billing").hasStatus(http.StatusForbidden).shows(`group "billing": GROUP_AUTHORIZATION_FAILED`)
 	})
 }
