@@ -2,6 +2,8 @@
 //
 //	console seed ADDRESS           fills a cluster with the topics, groups, users, ACLs and quotas of a small shop
 //	console schemas ADDRESS        adds subjects to the built-in schema registry, and a topic that uses them
+//	console cases ADDRESS          adds topics with fixed times and counts, for searches, tails and resets
+//	console burst ADDRESS          writes records with unordered timestamps to one of those
 //	console traffic ADDRESS        produces and consumes in that shop until it is stopped
 //	console capture LINK           prints the JSON of the usual views, without the values that may differ from Kafka's
 package main
@@ -16,9 +18,11 @@ import (
 
 func main() {
 	log.SetFlags(0)
-	commands := map[string]func(context.Context, string) error{"seed": seed, "schemas": seedSchemas, "traffic": traffic, "capture": capture}
+	commands := map[string]func(context.Context, string) error{
+		"seed": seed, "schemas": seedSchemas, "cases": seedCases, "burst": burst, "traffic": traffic, "capture": capture,
+	}
 	if len(os.Args) != 3 || commands[os.Args[1]] == nil {
-		log.Fatal("usage: console seed ADDRESS | schemas ADDRESS | traffic ADDRESS | capture LINK")
+		log.Fatal("usage: console seed|schemas|cases|burst|traffic ADDRESS, or console capture LINK")
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

@@ -4,7 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"net/url"
+	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -25,6 +28,7 @@ type browser struct {
 	signedIn    bool
 	axe         string
 	screenshots string
+	secrets     *regexp.Regexp
 
 	mu struct {
 		sync.Mutex
@@ -32,8 +36,12 @@ type browser struct {
 	}
 }
 
-func startBrowser(ctx context.Context, link, axe, screenshots string) (*browser, error) {
-	u, err := url.Parse(link)
+func startBrowser(ctx context.Context, o options) (*browser, error) {
+	axe, err := os.ReadFile(o.axe)
+	if err != nil {
+		return nil, err
+	}
+	u, err := url.Parse(o.link)
 	if err != nil {
 		return nil, err
 	}
@@ -41,7 +49,7 @@ func startBrowser(ctx context.Context, link, axe, screenshots string) (*browser,
 	ctx, stop := chromedp.NewExecAllocator(ctx, append(chromedp.DefaultExecAllocatorOptions[:], chromedp.NoSandbox, chromedp.DisableGPU,
 		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE "+u.Hostname()))...)
 	ctx, closeTab := chromedp.NewContext(ctx)
-	b := &browser{ctx: ctx, close: func() { closeTab(); stop() }, link: u, axe: axe, screenshots: screenshots}
+	b := &browser{ctx: ctx, close: func() { closeTab(); stop() }, link: u, axe: string(axe), screenshots: o.screenshots, secrets: o.secrets}
 	if err := chromedp.Do(ctx); err != nil {
 		b.close()
 		return nil, err
@@ -55,6 +63,11 @@ func (b *browser) observe() {
 	on(b.ctx, network.RequestWillBeSent, func(e network.EventRequestWillBeSent) {
 		if !strings.HasPrefix(e.Request.URL, b.link.Scheme+"://"+b.link.Host+"/") && !strings.HasPrefix(e.Request.URL, "data:") {
 			b.report("request to another origin: %s", e.Request.URL)
+		}
+	})
+	on(b.ctx, network.ResponseReceived, func(e network.EventResponseReceived) {
+		if e.Response.Status == http.StatusInternalServerError {
+			b.report("status 500: %s", e.Response.URL)
 		}
 	})
 	on(b.ctx, cdplog.EntryAdded, func(e cdplog.EventEntryAdded) {

@@ -1,13 +1,11 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -16,41 +14,6 @@ import (
 )
 
 const visitTimeout = 90 * time.Second
-
-const fillAndSubmit = `(values) => {
-	let form;
-	for (const [name, value] of Object.entries(values)) {
-		const field = document.querySelector("main [name='" + name + "']:not([type=hidden])");
-		if (!field) throw new Error("no field " + name);
-		field.value = value;
-		form = field.form;
-	}
-	form.requestSubmit();
-}`
-
-const typeValues = `(values) => {
-	for (const [selector, value] of Object.entries(values ?? {})) {
-		const field = document.querySelector(selector);
-		if (!field) throw new Error("no field " + selector);
-		field.value = value;
-		field.dispatchEvent(new Event("input", { bubbles: true }));
-	}
-}`
-
-// unmet returns the selectors and the values of a visit that the page lacks.
-const unmet = `({ has, values }) => [
-	...(has ?? []).filter((selector) => !document.querySelector(selector)),
-	...Object.entries(values ?? {}).flatMap(([name, want]) => {
-		const got = document.querySelector("main [name='" + name + "']")?.value;
-		return got?.includes(want) ? [] : [name + " has " + got + " instead of " + want];
-	}),
-]`
-
-const clickLabel = `(label) => {
-	const control = [...document.querySelectorAll("a, button")].find((e) => e.textContent.trim().startsWith(label));
-	if (!control) throw new Error("no link or button " + label);
-	control.click();
-}`
 
 // audit runs all rules of WCAG 2.2 A and AA and axe's best practices. No page may scroll sideways, nor a table on a phone.
 const audit = `async () => {
@@ -73,82 +36,27 @@ func (b *browser) check(v visit) []string {
 	pause := call[chromedp.Void](`() => document.querySelector("button[data-events][data-state=running]")?.click()`, nil) // as a reader can
 	if err := b.open(ctx, v); err != nil {
 		b.report("%v", err)
-	} else if err := errors.Join(chromedp.Do(ctx, pause), b.audit(ctx, v)); err != nil {
+	} else if err := errors.Join(chromedp.Do(ctx, pause), b.findSecrets(ctx), b.audit(ctx, v)); err != nil {
 		b.report("%v", err)
 	}
 	return b.takeProblems()
 }
 
-// open takes the steps of a visit.
-func (b *browser) open(ctx context.Context, v visit) error {
-	target, err := b.link.Parse(v.URL)
-	if err != nil {
-		return err
-	}
-	if _, err := chromedp.Call(ctx, emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{TimezoneID: cmp.Or(v.Zone, "UTC")}); err != nil {
-		return err
-	}
-	var steps []chromedp.Action[chromedp.Void]
-	if !v.SignedOut && !b.signedIn {
-		steps, b.signedIn = append(steps, chromedp.Navigate(b.link.String())), true
-	}
-	if err := load(ctx, append(steps, chromedp.Navigate(target.String()))); err != nil {
-		return err
-	}
-	if err := chromedp.Do(ctx, call[chromedp.Void](typeValues, v.Type)); err != nil {
-		return err
-	}
-	steps = nil
-	if v.Fill != nil {
-		steps = append(steps, call[chromedp.Void](fillAndSubmit, v.Fill))
-	}
-	for _, label := range v.Click {
-		steps = append(steps, call[chromedp.Void](clickLabel, label))
-	}
-	if err := load(ctx, steps); err != nil {
-		return err
-	}
-	first, err := awaitText(ctx, func(text string) bool {
-		return !slices.ContainsFunc(v.Shows, func(want string) bool { return !strings.Contains(text, want) })
-	})
-	if err != nil {
-		return fmt.Errorf("the page does not show all of %q: %w\n%.600s", v.Shows, err, first)
-	}
-	if missing, err := chromedp.Run(ctx, call[[]string](unmet, v)); err != nil || len(missing) > 0 {
-		return cmp.Or(err, fmt.Errorf("the page is not as expected: %q", missing))
-	}
-	if v.Updates {
-		if _, err := awaitText(ctx, func(text string) bool { return text != first }); err != nil {
-			return fmt.Errorf("the page is not updated: %w", err)
-		}
-	}
-	return nil
-}
+const htmlAndJSON = `async () => {
+	const link = [...document.querySelectorAll(".heading a")].find((a) => a.textContent === "JSON");
+	return document.documentElement.outerHTML + (link ? await (await fetch(link.href)).text() : "");
+}`
 
-// load takes steps of which each loads a page.
-func load(ctx context.Context, steps []chromedp.Action[chromedp.Void]) error {
-	for _, step := range steps {
-		if _, err := chromedp.RunResponse(ctx, step); err != nil {
-			return err
-		}
+// findSecrets reports the secrets in the open page, also in its hidden parts and in its JSON form.
+func (b *browser) findSecrets(ctx context.Context) error {
+	if b.secrets == nil {
+		return nil
 	}
-	return nil
-}
-
-// awaitText waits until the text of the page satisfies a condition, and returns the last text that it has read.
-func awaitText(ctx context.Context, done func(string) bool) (text string, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, visitTimeout/3)
-	defer cancel()
-	for {
-		next, err := chromedp.Run(ctx, call[string](`() => document.body.innerText.replace(/\s+/g, " ")`, nil))
-		if err != nil {
-			return text, err
-		}
-		if text = next; done(text) {
-			return text, nil
-		}
-		time.Sleep(100 * time.Millisecond)
+	source, err := chromedp.Run(ctx, call[string](htmlAndJSON, nil))
+	for _, secret := range b.secrets.FindAllString(source, -1) {
+		b.report("the page reveals %q", secret)
 	}
+	return err
 }
 
 // audit checks the open page in each theme and width.
