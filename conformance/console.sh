@@ -46,7 +46,8 @@ link_to_shop() { LINK=$("$GREGOR" console --link --data "$WORK/console-data/1");
 
 # browse [FLAGS...] uses up LINK. The commands in pages.json need the variables.
 browse() {
-  GREGOR=$GREGOR WORK=$WORK SHOP=$SHOP LIMIT=1800 counted "$WORK/browsertest" -link "$LINK" -pages console/pages.json -axe "$WORK/axe/node_modules/axe-core/axe.min.js" \
+  export GREGOR WORK SHOP
+  LIMIT=1800 counted "$WORK/browsertest" -link "$LINK" -pages console/pages.json -axe "$WORK/axe/node_modules/axe-core/axe.min.js" \
     -screenshots "${SCREENSHOTS:-}" "$@"
 }
 
