@@ -15,9 +15,9 @@ import (
 const (
 	// A tail shows this many records per second, after a burst. It counts the others, and says that it has dropped them.
 	tailRate  = 20
-	tailBurst = tailRows // so that a tail that is opened again can show all of its rows
+	tailBurst = 300
 
-	tailRows     = 300                    // that the browser keeps
+	tailRows     = tailBurst + 100        // that the browser keeps; the link to dropped records is below the rows of a burst
 	tailInterval = 150 * time.Millisecond // the shortest time between two events
 	tailPollTime = 5 * time.Second        // how long the JSON form waits for a record
 )
