@@ -2,7 +2,7 @@
 // only because a user or a retention rule asked, or because another copy is known to have it. Any other data that has
 // to leave a log is set aside.
 //
-// Each function that destroys data is listed with its Reason in internal/testkit/archtest/destruction.md, and a test in
+// Each function that destroys data is listed with its Reason in docs/internals/destruction.md, and a test in
 // package archtest fails for one that is not. Where the reason is decided at run time, it is an argument, and
 // Reason.SetsAside selects between destroying the data and keeping it.
 //

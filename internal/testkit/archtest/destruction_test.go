@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-const destructionPage = "internal/testkit/archtest/destruction.md"
+const destructionPage = "docs/internals/destruction.md"
 
 // byCaller is the reason of a function that only carries out its caller's decision. Its callers must be listed too.
 const byCaller = "caller"

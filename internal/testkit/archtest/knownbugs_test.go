@@ -21,9 +21,9 @@ func TestKnownBugsHaveTheirTests(t *testing.T) {
 	})
 }
 
-// The same holds for guarantees.md.
+// The same holds for docs/internals/guarantees.md.
 func TestGuaranteesHaveTheirTests(t *testing.T) {
-	checkNamedTests(t, "guarantees.md", "## ", 25, func(columns []string) bool {
+	checkNamedTests(t, "../../../docs/internals/guarantees.md", "## ", 25, func(columns []string) bool {
 		return len(columns) == 4 && columns[1] != " guarantee " && columns[1] != "---"
 	})
 }
