@@ -11,10 +11,10 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension"
 )
 
-var update = flag.Bool("update", false, "rewrite the table of extensions in docs/compatibility.md")
+var update = flag.Bool("update", false, "rewrite the table of extensions in docs/internals/protocol-extensions.md")
 
 func TestReferenceIsCurrent(t *testing.T) {
-	const page, header = "../../docs/compatibility.md", "| extension | in | purpose | permission | encoding |\n|---|---|---|---|---|\n"
+	const page, header = "../../docs/internals/protocol-extensions.md", "| extension | in | purpose | permission | encoding |\n|---|---|---|---|---|\n"
 	kinds := map[extension.Kind]string{extension.TaggedField: "tag", extension.PrivateAPI: "API key", extension.StoredTag: "stored tag", extension.Feature: "feature", extension.StoredConfig: "stored config", extension.RecordHeader: "header", extension.RecordType: "record type"}
 	var rows []string
 	for _, e := range extension.All() {
