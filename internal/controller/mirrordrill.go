@@ -11,7 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
-// This file has the steps of a drill. See state.Drill.
+// This file has the steps of a drill. See mirrorstate.Drill.
 
 func (d *mirrorDecision) changeDrill(c *mirrorstate.DrillChange) error {
 	drill := d.mirror.Drill

@@ -40,7 +40,7 @@ func (c *Controller) ChangeMirror(ctx context.Context, change mirrorstate.Change
 		})
 }
 
-// A mirrorDecision collects the records for one state.Change.
+// A mirrorDecision collects the records for one mirrorstate.Change.
 type mirrorDecision struct {
 	img    *metadata.Image
 	g      *decisionContext
@@ -130,7 +130,7 @@ const (
 	skippedIDsMin    = 1 << 40
 	skippedIDsRange  = 1 << 50
 	skippedIDsEnd    = 1 << 61
-	skippedRangesMax = 500 // keeps state.Cluster below state.ValueMax
+	skippedRangesMax = 500 // keeps mirrorstate.Cluster below mirrorstate.ValueMax
 )
 
 func (d *mirrorDecision) create(m *mirrorstate.Mirror) error {

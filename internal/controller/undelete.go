@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// formerNamesMax limits state.Undeleted.FormerNames.
+	// formerNamesMax limits undeletestate.Undeleted.FormerNames.
 	formerNamesMax = 10
 	// outcomeWait is how long after a deletion an open transaction is expected to end. It exceeds the default of
 	// transaction.max.timeout.ms.

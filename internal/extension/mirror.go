@@ -31,7 +31,7 @@ var _ = declare(
 	},
 	Entry{
 		Kind: TaggedField, In: "AssignReplicasToDirs", Number: MirrorChangeTag, Permission: clusterAction,
-		Codec:   "request: JSON (`state.Change` of package `metadata/mirrorstate`); response: JSON (`state.Result`)",
+		Codec:   "request: JSON (`mirrorstate.Change`); response: JSON (`mirrorstate.Result`)",
 		Purpose: "changes a mirror, its topics or its partitions",
 	},
 	Entry{
@@ -40,39 +40,39 @@ var _ = declare(
 		Purpose: "tells the group offsets that a mirror has copied from those that clients have committed",
 	},
 	Entry{
-		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorClusterKey, Codec: "JSON (`state.Cluster`)",
+		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorClusterKey, Codec: "JSON (`mirrorstate.Cluster`)",
 		Purpose: "the producer IDs that the cluster has skipped, the highest epochs of deleted topics, and the last failover of `_schemas`",
 	},
 	Entry{
-		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorKey, Codec: "JSON (`state.Mirror`); the key ends with the mirror's name",
+		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorKey, Codec: "JSON (`mirrorstate.Mirror`); the key ends with the mirror's name",
 		Purpose: "a mirror's source and selection",
 	},
 	Entry{
-		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorTopicKey, Codec: "JSON (`state.Topic`); the key ends with the topic ID",
+		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorTopicKey, Codec: "JSON (`mirrorstate.Topic`); the key ends with the topic ID",
 		Purpose: "makes a topic a read-only copy, and records its promotion",
 	},
 	Entry{
-		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorOverridesKey, Codec: "JSON (`state.Overrides`); the key ends with the topic ID",
+		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorOverridesKey, Codec: "JSON (`mirrorstate.Overrides`); the key ends with the topic ID",
 		Purpose: "the configs that were set on a copy, and therefore do not follow the source",
 	},
 	Entry{
-		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorPartitionKey, Codec: "JSON (`state.Partition`); the key ends with the topic ID and the partition",
+		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorPartitionKey, Codec: "JSON (`mirrorstate.Partition`); the key ends with the topic ID and the partition",
 		Purpose: "why a mirrored partition has failed, what it has missed, and when it last had all records",
 	},
 	Entry{
-		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorQuotaKey, Codec: "JSON (`state.Quota`); the key ends with a hash of the mirror and the entity",
+		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorQuotaKey, Codec: "JSON (`mirrorstate.Quota`); the key ends with a hash of the mirror and the entity",
 		Purpose: "the client quotas that a mirror has set, and may therefore change or remove",
 	},
 	Entry{
-		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorGroupConfigsKey, Codec: "JSON (`state.GroupConfigs`); the key ends with a hash of the mirror and the group",
+		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorGroupConfigsKey, Codec: "JSON (`mirrorstate.GroupConfigs`); the key ends with a hash of the mirror and the group",
 		Purpose: "the group configs that a mirror has set, and those that were set locally",
 	},
 	Entry{
-		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorGroupUseKey, Codec: "JSON (`state.GroupUse`); the key ends with a hash of the mirror, the group and the topic",
+		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorGroupUseKey, Codec: "JSON (`mirrorstate.GroupUse`); the key ends with a hash of the mirror, the group and the topic",
 		Purpose: "shows which cluster has used a group last, and since when the source has lacked its offsets",
 	},
 	Entry{
-		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorDrillKey, Codec: "JSON (`state.SavedOffsets`); the key ends with a hash",
+		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorDrillKey, Codec: "JSON (`mirrorstate.SavedOffsets`); the key ends with a hash",
 		Purpose: "the offsets that a group had before a drill",
 	},
 	Entry{

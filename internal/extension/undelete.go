@@ -33,29 +33,29 @@ var _ = declare(
 	},
 	Entry{
 		Kind: TaggedField, In: "AssignReplicasToDirs", Number: UndeleteChangeTag, Permission: clusterAction,
-		Codec:   "request: JSON (`state.Change` of package `metadata/undeletestate`); response: JSON (`state.Result`)",
+		Codec:   "request: JSON (`undeletestate.Change`); response: JSON (`undeletestate.Result`)",
 		Purpose: "changes the list of deleted topics and records",
 	},
 	Entry{
-		Kind: StoredConfig, In: inUndeleteConfigs, Name: UndeleteTopicKey, Codec: "JSON (`state.Topic`); the key ends with the topic ID",
+		Kind: StoredConfig, In: inUndeleteConfigs, Name: UndeleteTopicKey, Codec: "JSON (`undeletestate.Topic`); the key ends with the topic ID",
 		Purpose: "makes the brokers keep the data of a deleted topic",
 	},
 	Entry{
 		Kind: StoredConfig, In: inUndeleteConfigs, Name: UndeleteDetailsKey,
-		Codec:   "a part of JSON (`state.Details`); the key ends with the topic ID and the number of the part",
+		Codec:   "a part of JSON (`undeletestate.Details`); the key ends with the topic ID and the number of the part",
 		Purpose: "the configs and the partitions of a deleted topic",
 	},
 	Entry{
-		Kind: StoredConfig, In: inUndeleteConfigs, Name: UndeleteOutcomesKey, Codec: "JSON (`state.Outcomes`); the key ends with the topic ID",
+		Kind: StoredConfig, In: inUndeleteConfigs, Name: UndeleteOutcomesKey, Codec: "JSON (`undeletestate.Outcomes`); the key ends with the topic ID",
 		Purpose: "the outcomes of the transactions whose markers a deleted topic has missed",
 	},
 	Entry{
-		Kind: StoredConfig, In: inUndeleteConfigs, Name: UndeletedKey, Codec: "JSON (`state.Undeleted`); the key ends with the topic ID",
+		Kind: StoredConfig, In: inUndeleteConfigs, Name: UndeletedKey, Codec: "JSON (`undeletestate.Undeleted`); the key ends with the topic ID",
 		Purpose: "makes the brokers use the kept logs of an undeleted topic, and lists its former names",
 	},
 	Entry{
 		Kind: StoredConfig, In: inUndeleteConfigs, Name: HiddenRecordsKey,
-		Codec:   "JSON (`state.Hidden`); the key ends with the topic ID and the partition",
+		Codec:   "JSON (`undeletestate.Hidden`); the key ends with the topic ID and the partition",
 		Purpose: "the log start offset for clients, while the brokers keep the records that changed settings have deleted",
 	},
 	Entry{

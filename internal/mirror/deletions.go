@@ -16,8 +16,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
-// This file follows the deletions at the source, by the rules of state.Policy. A read-only broker may lack its tier or its
-// metadata, so what it lacks is no deletion.
+// This file follows the deletions at the source, by the rules of mirrorstate.Policy. A read-only broker may lack
+// its tier or its metadata, so what it lacks is no deletion.
 
 // followAbsences tells the controller which topics the source has deleted or has again. md has all topics of the source.
 func (l *link) followAbsences(ctx context.Context, md *source.Metadata) error {
@@ -60,7 +60,7 @@ func (l *link) followAbsences(ctx context.Context, md *source.Metadata) error {
 	return nil
 }
 
-// absencesMax limits the topics of one state.Change.
+// absencesMax limits the topics of one mirrorstate.Change.
 const absencesMax = 100
 
 func (l *link) isDeletionDue(t *topicView) bool {
@@ -95,7 +95,7 @@ func (t *topicView) isDeletedAt(theirs *source.Topic) bool {
 }
 
 // followStart deletes the records below the source's log start offset whose delay has passed, and those that the copy's own
-// retention has expired too. It returns the new state.Partition.Starts, or nil if they need not be stored.
+// retention has expired too. It returns the new mirrorstate.Partition.Starts, or nil if they need not be stored.
 func (l *link) followStart(p partitionView, hosted *replica.Partition, s replica.MirrorStatus, now time.Time) *mirrorstate.Starts {
 	own, stored := offsetsOf(hosted).LogStart, p.own().Starts
 	hasBothStarts := s.SourceStart >= 0 && own >= 0

@@ -77,7 +77,7 @@ func (l *link) discoverIfCoordinator() {
 
 type discoverOptions struct {
 	allConfigs bool // read the configs even if that is not due
-	adopt      bool // see state.Change.Adopt
+	adopt      bool // see mirrorstate.Change.Adopt
 
 	retry map[string]string // the topics that the previous round has skipped
 }
@@ -100,7 +100,7 @@ func (l *link) discover(ctx context.Context, o discoverOptions) discovered {
 	if err == nil {
 		o.retry, r.contact, r.skipped = r.skipped, began.UnixMilli(), map[string]string{}
 		r.hasSchemas = l.hasUnselectedSchemas(ctx, md)
-		errAbsences := l.followAbsences(ctx, md) // first, so that state.OldestPresent tells new topics from earlier ones
+		errAbsences := l.followAbsences(ctx, md) // first, so that mirrorstate.OldestPresent tells new topics from earlier ones
 		err = errors.Join(errAbsences, l.syncTopics(ctx, md, o, &r))
 	}
 	r.err = err

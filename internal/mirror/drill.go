@@ -15,7 +15,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
-// This file has the commands of a drill, and the tasks that end one. See state.Drill.
+// This file has the commands of a drill, and the tasks that end one. See mirrorstate.Drill.
 
 func (l *link) commitDrill(ctx context.Context, c mirrorstate.DrillChange) error {
 	_, err := l.commit(ctx, mirrorstate.Change{Drill: &c})

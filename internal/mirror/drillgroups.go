@@ -122,7 +122,7 @@ func (l *link) drilledGroups(ctx context.Context, shards []int32, topics []strin
 	}), nil
 }
 
-// savedMax limits one state.Change to about a megabyte.
+// savedMax limits one mirrorstate.Change to about a megabyte.
 const savedMax = 32
 
 func (l *link) saveGroups(ctx context.Context, drill *mirrorstate.Drill, list []*drilledGroup) error {

@@ -283,7 +283,7 @@ func (l *link) commit(ctx context.Context, c mirrorstate.Change) (mirrorstate.Re
 	return l.m.commit(ctx, c)
 }
 
-// changesMax limits the partitions of one state.Change.
+// changesMax limits the partitions of one mirrorstate.Change.
 const changesMax = 4000
 
 // commitPartitions commits changes of partitions, and reports whether all have been applied.

@@ -22,7 +22,7 @@ import (
 
 // This file repairs a compacted copy that may have missed tombstones, while the copying continues:
 //
-//  1. The leader stores a state.Repair before it appends past offsets that may have had one.
+//  1. The leader stores a mirrorstate.Repair before it appends past offsets that may have had one.
 //  2. Once it has reached Repair.End, it reads the source again, and removes the records that the source has compacted away.
 //  3. Each follower then does the same with the leader's log, also after a promotion.
 

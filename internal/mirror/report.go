@@ -12,7 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
-// caughtUpSteps is how often state.Partition.CaughtUp is stored in one delete.retention.ms.
+// caughtUpSteps is how often mirrorstate.Partition.CaughtUp is stored in one delete.retention.ms.
 const caughtUpSteps = 8
 
 // reportInterval returns the time between two reports, which grows with their cost. A failure is reported at once.

@@ -37,7 +37,7 @@ type topicView struct {
 
 	overrides []string
 	policy    mirrorstate.Policy
-	whyKept   error // if the topic is Gone; see state.WhyKept
+	whyKept   error // if the topic is Gone; see mirrorstate.WhyKept
 }
 
 // A partitionView is a partition of a mirrored topic.
@@ -112,7 +112,7 @@ func (p partitionView) id() topic.Partition {
 
 func (p partitionView) own() *mirrorstate.Partition { return &p.stored[p.index] }
 
-// caughtUp is state.Topic.CaughtUpTime.
+// caughtUp is mirrorstate.Topic.CaughtUpTime.
 func (p partitionView) caughtUp(end int64) int64 { return p.state.CaughtUpTime(p.own().CaughtUp, end) }
 
 // change returns a change of the partition by its leader, without its content.

@@ -24,7 +24,7 @@ type Topic struct {
 	partitions atomic.Pointer[[]*Partition] // by number; nil for partitions not hosted here
 
 	mirror    atomic.Pointer[mirrorstate.Topic] // nil unless the topic belongs to a mirror
-	promotion atomic.Int32                      // state.Topic.Epoch, which is kept here when the mirror is deleted
+	promotion atomic.Int32                      // mirrorstate.Topic.Epoch, which is kept here when the mirror is deleted
 
 	undeleted atomic.Pointer[undeletestate.Undeleted] // nil unless the leaders may have to write missed markers
 

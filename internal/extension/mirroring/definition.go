@@ -43,7 +43,7 @@ type Definition struct {
 	LocalRetention bool `json:"localRetention,omitempty"`
 
 	// DelayMs is how long a copy keeps what the source has deleted. A request without it keeps the stored value, or gives a new
-	// mirror DefaultDelay. It is nil in a mirror of an earlier release; see state.Policy.
+	// mirror DefaultDelay. It is nil in a mirror of an earlier release; see mirrorstate.Policy.
 	DelayMs *int64 `json:"delayMs,omitempty"`
 	// Failback lets the commands that create and alter the mirror take over local topics that have the topic IDs of the source's.
 	Failback bool `json:"failback,omitempty"`

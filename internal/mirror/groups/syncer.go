@@ -18,7 +18,7 @@ import (
 type Topic struct {
 	ID         uuid.UUID
 	Partitions int
-	Since      int64 // see state.Topic
+	Since      int64 // see mirrorstate.Topic
 	Adopted    bool
 }
 

@@ -15,7 +15,7 @@ import (
 
 type useKey struct{ group, topic string }
 
-// An observation is a state.Use with what is not stored.
+// An observation is a mirrorstate.Use with what is not stored.
 type observation struct {
 	mirrorstate.Use
 	active bool // see group.TopicCopy
@@ -226,5 +226,5 @@ func (r *round) remember(ctx context.Context, groups []*groupState) {
 	}
 }
 
-// changesMax is the number of entries in one state.Change. It keeps a batch below the controller's limit.
+// changesMax is the number of entries in one mirrorstate.Change. It keeps a batch below the controller's limit.
 const changesMax = 200
