@@ -152,7 +152,7 @@ const (
 var resources = [...]resource{
 	residentBytes:  {"rss", 1 << 20, 16 << 20},
 	anonymousBytes: {"anonymous", 1 << 20, 16 << 20},
-	threads:        {"threads", 1, 4},
+	threads:        {"threads in use", 1, 4},
 	descriptors:    {"descriptors", 1, 16},
 	diskBytes:      {"disk", 1 << 20, segmentBytes / 2}, // retention removes whole segments
 }

@@ -3,7 +3,9 @@
 package main
 
 import (
+	"runtime"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -70,6 +72,31 @@ func TestLevelsOff(t *testing.T) {
 	}
 	if tooShort(diskBytes, 2*time.Hour, time.Hour, 10*segmentBytes) == "" || tooShort(diskBytes, 2*time.Hour, time.Minute, segmentBytes) == "" {
 		t.Error("disk use is judged although retention has had no time or no segments to act on")
+	}
+}
+
+func TestThreadsInUse(t *testing.T) {
+	const blocked = 50
+	var pipe [2]int
+	if err := syscall.Pipe(pipe[:]); err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Close(pipe[0])
+	await := func(what string, reached func(n int64) bool) {
+		for deadline := time.Now().Add(time.Minute); !reached(threadsInUse("/proc/self")); runtime.Gosched() {
+			if time.Now().After(deadline) {
+				t.Fatalf("%d threads are in use %s", threadsInUse("/proc/self"), what)
+			}
+		}
+	}
+	for range blocked {
+		go syscall.Read(pipe[0], make([]byte, 1))
+	}
+	await("while the reads block", func(n int64) bool { return n >= blocked })
+	syscall.Close(pipe[1])
+	await("after the reads have ended", func(n int64) bool { return n < blocked/2 })
+	if n := threadsInUse("/proc/0"); n != -1 {
+		t.Errorf("got %d threads for a missing process, want -1", n)
 	}
 }
 

@@ -61,8 +61,8 @@
 //     stall that begins at most 5 s before it, and ends at most 30 s after the node was started or resumed, or the
 //     reassignment completed. The report has the host's scheduling delay for each stall, but that excuses none.
 //   - resources: For each node and for the verifier, the median of the last third of the fault phase may exceed that of
-//     the middle third by 10%, plus 16 MiB of memory, 4 threads, 16 descriptors or 512 MiB of disk space. Audits open
-//     files, so the lower and the upper quartile of the descriptors are compared instead. The tier and the backups
+//     the middle third by 10%, plus 16 MiB of memory, 4 threads in use, 16 descriptors or 512 MiB of disk space. Audits
+//     open files, so the lower and the upper quartile of the descriptors are compared instead. The tier and the backups
 //     count too. For the two nodes that restart, the last median of memory, threads or descriptors is compared with the
 //     largest earlier sample.
 //   - coverage: Each fault was injected, a full-size segment was uploaded, and retention or compaction has shortened

@@ -99,10 +99,9 @@ func (r *run) measure(s subject) [len(resources)]int64 {
 				values[residentBytes] = n << 10
 			case "RssAnon:":
 				values[anonymousBytes] = n << 10
-			case "Threads:":
-				values[threads] = n
 			}
 		}
+		values[threads] = threadsInUse(proc)
 		if open, err := os.ReadDir(proc + "/fd"); err == nil {
 			values[descriptors] = int64(len(open))
 		}
@@ -124,6 +123,28 @@ func (r *run) measure(s subject) [len(resources)]int64 {
 		return nil
 	})
 	return values
+}
+
+// threadsInUse returns the number of a process's threads that are not idle, or -1. The total is no sign of a leak, because
+// Go's runtime keeps every thread that it has once needed. Its idle threads wait for a futex. A broker locks no goroutine to
+// a thread, so a thread that it has leaked is running or in another system call.
+func threadsInUse(proc string) (n int64) {
+	files, _ := filepath.Glob(proc + "/task/*/syscall")
+	known := false
+	for _, name := range files {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			continue // the process has ended
+		}
+		known = true
+		if !strings.HasPrefix(string(text), fmt.Sprint(syscall.SYS_FUTEX, " ")) {
+			n++
+		}
+	}
+	if !known {
+		return -1
+	}
+	return n
 }
 
 func readSamples(path string) (samples []sample, _ error) {
