@@ -217,6 +217,15 @@ func (c *checker) minEnd(id topic.Partition, want *PartitionReading) int64 {
 	return min(want.End, c.scope.MinEnd[id])
 }
 
+// mayBeAssigned reports whether a new record may have an offset although the baseline ends after it. Either no file shows
+// that a lost record had it, or it follows the margin that a shortened log skips after a crash.
+func (c *checker) mayBeAssigned(id topic.Partition, want *PartitionReading, offset int64) bool {
+	end := c.minEnd(id, want)
+	lostWithoutTrace := c.scope.Lost[id].has(offset) && offset >= end
+	afterMargin := c.scope.Touched[id] && offset >= end+topic.OffsetMargin && !want.has(offset)
+	return lostWithoutTrace || afterMargin
+}
+
 // hidden reports whether an offset is below a changed log start offset that no other file contradicts.
 func (c *checker) hidden(id topic.Partition, have *PartitionReading, offset int64) bool {
 	return c.scope.Starts[id] && offset < have.Start
@@ -246,7 +255,7 @@ func (c *checker) records(id topic.Partition, want, have *PartitionReading, lost
 		if w := baseline[r.Offset]; c.scope.Markers[id] && lost.has(r.Offset) && r.Control >= 0 && w.Control == r.Control && w.Producer == r.Producer {
 			continue
 		}
-		if id.Topic == topic.TransactionState && lost.has(r.Offset) && r.Offset >= c.minEnd(id, want) {
+		if id.Topic == topic.TransactionState && c.mayBeAssigned(id, want, r.Offset) {
 			c.notice("%v: the coordinator has stored at offset %d what it learned from a partition", id, r.Offset)
 			continue
 		}

@@ -288,9 +288,11 @@ func (s *Fixture) exercise(c *checker, r *Result, tree *Tree) error {
 		}
 	}
 	s.restart(c, "clean shutdown", clean, first, appended)
-	s.restart(c, "kill", killed, first, appended)
+	s.restart(c, afterKill, killed, first, appended)
 	return nil
 }
+
+const afterKill = "kill"
 
 // samePartition reports whether the files of a partition are the same in two trees.
 func samePartition(p topic.Partition, a, b *Tree) bool {
@@ -504,6 +506,11 @@ func (c *checker) checkRestart(what string, first, got *Reading, appended map[to
 				stable, committed = added.Offset+1, append(slices.Clone(committed), added)
 			}
 			end = added.Offset + 1
+		}
+		// After a crash, a log that ends in a loss cannot know how many records have followed that.
+		endsInLoss := what == afterKill && c.scope.Lost[id].has(end-1)
+		if endsInLoss && have.End == end+topic.OffsetMargin {
+			end = have.End
 		}
 		if advanced {
 			stable = max(stable, have.LastStable)
