@@ -120,7 +120,7 @@ func (c *checker) checkReading(got *Reading) {
 
 func (c *checker) partition(id topic.Partition, want, have *PartitionReading) {
 	lost := c.scope.Lost[id]
-	have = c.withoutRepeatedCompletion(id, want, have)
+	have = c.withoutRepeatedCompletion(id, want, c.withoutMargins(id, want, have))
 	for _, e := range have.Errors {
 		if !c.scope.Touched[id] && len(want.Errors) == 0 && !(c.scope.Longer[id] && e.Offset >= want.End) && !(c.scope.Gaps[id] && !want.has(e.Offset)) {
 			c.violate(Unavailable, "%v: %v", id, e)

@@ -12,7 +12,8 @@
 // # Rules
 //
 // A Scope is the acceptable effect of a fault: the loss of the batches whose bytes have changed, and of information
-// that only the changed file held. Everything else must be unchanged. These are violations:
+// that only the changed file held. A log whose end is no longer known may skip whole margins of offsets. Everything else
+// must be unchanged. These are violations:
 //
 //   - a record that differs from what was written, or is at an offset that had none
 //   - an aborted record, or one of an open transaction, delivered to a read_committed consumer

@@ -116,6 +116,9 @@ func TestFaultCases(t *testing.T) {
 		"kafka-4.4.0-crash/data killed: truncated data/txn-1/00000000000000000006.log 1887",
 		"kafka-4.4.0-crash/data killed: truncated data/__transaction_state-3/00000000000000000000.log 14535",
 		"kafka-4.4.0-kraft/data clean: truncated data/__consumer_offsets-2/00000000000000000000.log 383",
+		"gregor killed: empty data-b/gregor-clean-state",
+		"kafka-4.4.0-three-nodes/diverged-at-node1 killed: missing diverged-at-node1/diverged-0/partition.metadata",
+		"kafka-4.4.0-three-nodes/diverged-at-node1 killed: vanished diverged-at-node1/diverged-0/00000000000000000000.log 1",
 		"kafka-4.4.0-crash/data killed: swapped data/retained-0/00000000000000000000.log data/__consumer_offsets-1/00000000000000000000.log",
 	} {
 		name, _, _ := strings.Cut(run, ": ")

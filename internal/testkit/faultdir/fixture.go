@@ -203,7 +203,8 @@ func (r *Result) brokerReportsLoss() bool {
 	p, _ := partitionOf(r.Fault.Path)
 	return slices.ContainsFunc(r.Warnings, func(line string) bool {
 		namesLoss := strings.Contains(line, "lost") || strings.Contains(line, "missing")
-		return namesLoss && strings.Contains(line, "partition="+p.String())
+		onlyPrecaution := strings.Contains(line, "without a trace") // a margin follows a crash of Kafka, also without a fault
+		return namesLoss && !onlyPrecaution && strings.Contains(line, "partition="+p.String())
 	})
 }
 

@@ -24,6 +24,7 @@ type Scope struct {
 	OtherEpochs    map[topic.Partition]bool         // and is still well-formed, but has other numbers
 	MinEnd         map[topic.Partition]int64        // the remaining files show that the log reached this offset
 	Longer         map[topic.Partition]bool         // a file records a higher log end offset than the true one
+	EndHidden      map[topic.Partition]bool         // nothing shows any longer that its last records were synced
 	Foreign        map[topic.Partition]bool         // it has a .log file of another partition, which cannot be detected from the contents
 	ForeignTxns    bool                             // such a .log file has transactions, which the coordinator learns of
 	Gaps           map[topic.Partition]bool         // an index says that an empty or missing segment had records
@@ -43,7 +44,9 @@ func scopeOf(f Fault, before, after *Tree) *Scope {
 	s.MayFailStartup, s.Unclean = s.Kind.identity(), s.Kind == CleanShutdown
 	s.MinEnd = minLogEnds(after)
 	was := minLogEnds(before)
+	s.EndHidden = map[topic.Partition]bool{}
 	for p, end := range s.MinEnd {
+		s.EndHidden[p] = hidesEnd(f, after, p)
 		s.Longer[p] = end > was[p]
 	}
 	s.Silent = silent(f, before, after)
@@ -137,15 +140,23 @@ func (s *Scope) file(name string, kind Kind, before, after *Tree) {
 	}
 }
 
-// vanished adds the scope of deleted segments. Only the last segment of a log can go without a trace, if its broker has
-// crashed and no checkpoint has any of its offsets yet.
+// vanished adds the scope of deleted segments. The last segment of a log can go without a trace, if its broker has
+// crashed and no checkpoint has any of its offsets yet. So can the first ones after a crash that has left no start marker,
+// because Kafka's retention can leave the same files.
 func (s *Scope) vanished(f Fault, before, after *Tree) {
 	for _, name := range f.vanishedLogs(before) {
 		s.file(name, Missing, before, after)
 	}
 	p, _ := partitionOf(f.Path)
 	wasLast := nextBase(before, f.Path) == math.MaxInt64
-	s.Silent = wasLast && s.MinEnd[p] <= offsetIn(f.Path)
+	wasFirst := !slices.ContainsFunc(before.Names(), func(name string) bool {
+		return path.Dir(name) == path.Dir(f.Path) && kindOf(name) == LogFile && name < f.Path
+	})
+	logDir := path.Dir(path.Dir(f.Path))
+	_, hasStartMarker := after.Files[path.Join(logDir, string(CleanState))]
+	lastWithoutTrace := wasLast && s.MinEnd[p] <= offsetIn(f.Path)
+	likeRetention := wasFirst && !hasStartMarker && !wasShutDown(logDir, after)
+	s.Silent = lastWithoutTrace || likeRetention
 }
 
 // contradicted reports whether a batch's leader epoch disagrees with leader-epoch-checkpoint.

@@ -1,0 +1,65 @@
+package faultdir
+
+import (
+	"maps"
+	"path"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
+)
+
+// A broker that cannot know where a log has ended skips whole margins of offsets, so that no offset names two records. This
+// file says which faults leave it in that position although they have changed no .log file.
+
+// hidesEnd reports whether a fault has destroyed the evidence that a partition's last records were synced.
+func hidesEnd(f Fault, after *Tree, id topic.Partition) bool {
+	return slices.ContainsFunc([]string{f.Path, f.Other}, func(name string) bool {
+		switch path.Base(name) {
+		case checkpoint.CleanShutdown:
+			return true
+		case checkpoint.CleanState, checkpoint.Journal: // they say how a broker that has crashed had written its logs
+			return !wasShutDown(path.Dir(name), after)
+		case checkpoint.PartitionMetadataFile: // after a crash, the election cannot tell that this is the last leader's log
+			p, _ := partitionOf(name)
+			return p == id && !wasShutDown(path.Dir(path.Dir(name)), after)
+		}
+		return false
+	})
+}
+
+func wasShutDown(dir string, t *Tree) bool {
+	_, ok := t.Files[path.Join(dir, checkpoint.CleanShutdown)]
+	return ok
+}
+
+// withoutMargins returns a reading as if the log had not skipped more offsets than the baseline. That applies only if the
+// fault has hidden the end, and if no record follows the skipped offsets.
+func (c *checker) withoutMargins(id topic.Partition, want, have *PartitionReading) *PartitionReading {
+	skipped := have.End - want.End
+	wholeMargins := skipped > 0 && skipped%topic.OffsetMargin == 0
+	hasLaterRecord := slices.ContainsFunc(have.Uncommitted, func(r Record) bool { return r.Offset >= want.End })
+	if !c.scope.EndHidden[id] || !wholeMargins || hasLaterRecord {
+		return have
+	}
+	before := func(offset int64) int64 {
+		if offset == have.End {
+			return want.End
+		}
+		return offset
+	}
+	trimmed := *have
+	trimmed.End = want.End
+	trimmed.LastStable = before(have.LastStable)
+	trimmed.Times = maps.Clone(have.Times)
+	trimmed.Epochs = maps.Clone(have.Epochs)
+	for query, found := range have.Times {
+		found.Offset = before(found.Offset)
+		trimmed.Times[query] = found
+	}
+	for epoch, found := range have.Epochs {
+		found.End = before(found.End)
+		trimmed.Epochs[epoch] = found
+	}
+	return &trimmed
+}
