@@ -28,7 +28,6 @@ bench: ## hot paths; compare two runs with benchstat
 generate: ## generated code, and the reference pages in docs/
 	go generate ./...
 	go test ./cmd/gregor ./internal/config ./internal/extension ./internal/storage/checkpoint -run='^TestReferenceIsCurrent$$' -update
-	go test ./cmd/gregor -run='^TestCommandsArePinned$$' -update
 	go test ./internal/web ./internal/support/problem -run='Documented$$' -update
 
 conformance: ## other people's clients and tools against gregor

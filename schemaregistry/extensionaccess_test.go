@@ -92,7 +92,7 @@ func extensionRows() []extensionRow {
 		extension.WithdrawalTag, extension.MirrorChangeTag, extension.UndeleteChangeTag, extension.EndThrottlesTag)
 	add(kmsg.BrokerHeartbeat, onlyRoot, extension.UnwritableTag, extension.ContactsTag, extension.SuspectsTag, extension.RollbackTag,
 		extension.StalledDirsTag, extension.FrozenRolesTag, extension.ClocksTag, extension.HeapLimitTag)
-	add(kmsg.DescribeLogDirs, clusterViewers, extension.StorageProblemsTag, extension.ProblemsTag, extension.SetAsideTag)
+	add(kmsg.DescribeLogDirs, clusterViewers, extension.ProblemsTag, extension.SetAsideTag)
 	add(kmsg.Fetch, topicOwners, extension.CorruptEndTag, extension.BrokerReadTag, extension.KeepsCopyTag)
 	add(kmsg.ListOffsets, topicViewers, extension.KeepsCopyTag)
 	add(kmsg.Fetch, onlyRoot, extension.AncestryTag, extension.FollowerFullTag)

@@ -120,7 +120,7 @@ func TestEveryNodeRouteNeedsTheToken(t *testing.T) {
 	open := []string{"GET /{$}", "GET /health", "GET /health/live", "GET /health/in-sync", "GET /health/rejoined"}
 	withToken := map[string]int{
 		"GET /{$}": 200, "GET /metrics": 200, "GET /health": 200, "GET /health/live": 200, "GET /health/in-sync": 200, "GET /health/rejoined": 200,
-		"GET /group": 200, "GET /cluster/group": 200, "GET /shares": 200, "GET /explain/{topic}": 200,
+		"GET /cluster/group": 200, "GET /explain/{topic}": 200,
 		"GET /tier":   404, // this node has no tier
 		"POST /clean": 403, "POST /decide": 405, "POST /diagnostics": 405, "POST /console-link": 405,
 	}

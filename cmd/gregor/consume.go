@@ -135,8 +135,7 @@ It does move past the records that do not match.
 // A partitionList is the value of --partition. It is nil for all partitions.
 type partitionList []int32
 
-// Type returns the type that the flag has always had, because it still accepts every such value.
-func (*partitionList) Type() string { return "int32" }
+func (*partitionList) Type() string { return "partitions" }
 
 func (l *partitionList) String() string {
 	return strings.Trim(strings.ReplaceAll(fmt.Sprint([]int32(*l)), " ", ","), "[]")

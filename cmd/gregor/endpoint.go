@@ -1,12 +1,10 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -14,20 +12,16 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/gregor-kafka/gregor"
-	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/profile"
-	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/support/human"
 	"github.com/gregor-kafka/gregor/internal/support/textfile"
 	"github.com/gregor-kafka/gregor/internal/web"
-	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // An adminEndpoint locates the HTTP API of one running node: the Unix socket in its data directory, or its
 // gregor.http.listener.
 type adminEndpoint struct {
-	data, http          string
-	ignoresClusterFlags bool // see ignoreClusterFlags
+	data, http string
 }
 
 func (e *adminEndpoint) addDataFlag(cmd *cobra.Command, byDefault string) {
@@ -51,7 +45,7 @@ func (e *adminEndpoint) client(cmd *cobra.Command) (*web.Client, error) {
 	switch flags := cmd.Flags(); {
 	case e.http == "" && (e.data == "" || flags.Changed("http")):
 		return nil, usagef("--data or --http is empty: give a value, or leave the flag out")
-	case e.http == "" && flags.Changed("command-config") && !e.ignoresClusterFlags:
+	case e.http == "" && flags.Changed("command-config"):
 		return nil, usagef("--command-config has no effect on a data directory: add --http, or leave it out")
 	case e.http == "":
 		return web.NewSocketClient(e.data), nil
@@ -97,9 +91,6 @@ func nodeCommand(cmd *cobra.Command, overHTTP bool, do nodeAction) *adminEndpoin
 		}
 		defer node.Close()
 		ctx, deadline := limit.start(cmd, "a response from "+e.String())
-		if err := e.checkBrokerFlag(ctx, cmd, flags); err != nil {
-			return deadline.finish(err)
-		}
 		c := &call{ctx: ctx, args: args, out: cmd.OutOrStdout(), output: *chosen, approval: approval{cmd, deadline}}
 		defer c.endProgress()
 		if err = deadline.finish(do(c, node)); web.Unanswered(err) {
@@ -108,65 +99,6 @@ func nodeCommand(cmd *cobra.Command, overHTTP bool, do nodeAction) *adminEndpoin
 		return err
 	}
 	return e
-}
-
-// ignoreClusterFlags makes a command of nodeCommand accept --broker and --command-config with a warning. Earlier versions gave
-// these flags to every subcommand of gregor topics, so scripts pass them.
-func (e *adminEndpoint) ignoreClusterFlags(cmd *cobra.Command) {
-	e.ignoresClusterFlags = true
-	flags := cmd.Flags()
-	flags.StringSliceP("broker", "b", nil, "deprecated; has no effect")
-	flags.Lookup("broker").Hidden = true
-	if flags.Lookup("command-config") == nil {
-		flags.String("command-config", "", "deprecated; has no effect")
-		flags.Lookup("command-config").Hidden = true
-	}
-	beforeRun(cmd, func() error {
-		warn := func(flag string) {
-			fmt.Fprintf(cmd.ErrOrStderr(), "--%s is deprecated here and has no effect: %s works on %v\n", flag, cmd.CommandPath(), e)
-		}
-		if flags.Changed("broker") {
-			warn("broker")
-		}
-		if flags.Changed("command-config") && e.http == "" {
-			warn("command-config")
-		}
-		return nil
-	})
-}
-
-// checkBrokerFlag keeps a command from changing the node in the default data directory if the deprecated --broker names
-// another cluster, or one that cannot be identified.
-func (e *adminEndpoint) checkBrokerFlag(ctx context.Context, cmd *cobra.Command, flags string) error {
-	if given := cmd.Flags().Changed; !given("broker") || given("data") || given("http") {
-		return nil
-	}
-	local, err := checkpoint.ReadMetaProperties(vfs.OS, filepath.Join(e.data, checkpoint.MetaPropertyFile))
-	if err != nil {
-		return usagef("cannot identify %v (%w): name the broker with %s instead of --broker", e, err, flags)
-	}
-	named, err := clusterIDOf(ctx, cmd)
-	if err != nil {
-		return usagef("cannot tell whether --broker names the cluster of %v: name the broker with %s instead\n%w", e, flags, err)
-	}
-	if named != local.ClusterID {
-		return usagef("--broker names another cluster than that of %v: name the broker with %s instead", e, flags)
-	}
-	return nil
-}
-
-// clusterIDOf returns the ID of the cluster that a command's flags select.
-func clusterIDOf(ctx context.Context, cmd *cobra.Command) (string, error) {
-	brokers, err := brokersOf(cmd)
-	if err != nil {
-		return "", err
-	}
-	client, err := admin.Connect(ctx, brokers)
-	if err != nil {
-		return "", err
-	}
-	defer client.Close()
-	return client.ClusterID(ctx)
 }
 
 // checkDefaultNode prevents the mistake of using the default data directory while the other commands go to a cluster

@@ -19,7 +19,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/offline/check"
 )
 
-var update = flag.Bool("update", false, "rewrite docs/cli.md, and add new lines to commands.txt")
+var update = flag.Bool("update", false, "rewrite docs/cli.md")
 
 // allCommands returns cmd's descendants in the order of the help text.
 func allCommands(cmd *cobra.Command) (list []*cobra.Command) {

@@ -58,7 +58,6 @@ anonymous client. The broker accepts either only if one of its Kafka listeners d
 		}
 		return errors.Join(skipped, clean(c, node, plan))
 	})
-	endpoint.ignoreClusterFlags(cmd)
 	addChangeFlags(cmd)
 	cmd.Flags().BoolVar(&roll, "roll", false, "roll the active segment first, so that its records are compacted too")
 	cmd.Flag("json").Usage = "print one JSON object per partition"

@@ -41,7 +41,7 @@ The decision applies to the replica on one broker. Run the command on that broke
 		Example: `  gregor explain orders
   gregor topics decide orders-3 --producer 4000 --first 209 --commit`,
 	}
-	endpoint := nodeCommand(cmd, false, func(c *call, node *web.Client) error {
+	nodeCommand(cmd, false, func(c *call, node *web.Client) error {
 		p, err := topic.ParsePartition(c.args[0])
 		if err != nil {
 			return usagef("%s: want TOPIC-PARTITION, such as orders-3", c.args[0])
@@ -63,7 +63,6 @@ The decision applies to the replica on one broker. Run the command on that broke
 		}
 		return write(c, func(d decision) string { return d.subject() + " is now " + d.New + "\n" }, d)
 	})
-	endpoint.ignoreClusterFlags(cmd)
 	addChangeFlags(cmd)
 	f := cmd.Flags()
 	f.Int64Var(&q.ProducerID, "producer", 0, "producer `ID` of the transaction (required)")

@@ -3,13 +3,11 @@ package api
 import (
 	"encoding/binary"
 	"encoding/json"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/replica"
-	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
 
 // A Service says how a broker serves the partitions that it leads. The texts are for any user who may describe a topic.
@@ -18,7 +16,7 @@ type Service struct {
 	Obstacle func(*replica.Partition) string // why reads or writes of a partition fail, or ""
 }
 
-// addProblems adds this node's problems to a DescribeLogDirs response, in the forms of this and of earlier releases.
+// addProblems adds this node's problems to a DescribeLogDirs response.
 func (s *Server) addProblems(tags *kmsg.Tags) error {
 	if s.Problems == nil {
 		return nil
@@ -26,9 +24,6 @@ func (s *Server) addProblems(tags *kmsg.Tags) error {
 	list := s.Problems()
 	if len(list) == 0 {
 		return nil
-	}
-	if lines := problem.Lines(list, problem.Error, problem.Warning); lines != nil {
-		tags.Set(extension.StorageProblemsTag, []byte(strings.Join(lines, "\n")))
 	}
 	encoded, err := json.Marshal(list)
 	tags.Set(extension.ProblemsTag, encoded)

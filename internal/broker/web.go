@@ -97,9 +97,7 @@ func (b *Broker) serveSocket(context.Context, *config.Broker) error {
 
 // collect adds the metrics of the components that start after serveSocket.
 func (b *Broker) collect() {
-	b.web.HandleGroups(b.coordinators.Groups)
 	b.web.HandleClusterGroups(b.newExplainer().Groups.Views)
-	b.web.HandleShares(b.coordinators.Shares)
 	b.collectQuorum()
 	b.collectMemory()
 	b.collectClusterView()

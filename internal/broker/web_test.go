@@ -276,7 +276,7 @@ func TestHTTPWithTLSAndToken(t *testing.T) {
 		}
 		c := web.NewHTTPClient(address, access)
 		defer c.Close()
-		if err := c.Get(t.Context(), "/shares?id=g", nil); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		if err := c.Get(t.Context(), "/metrics", nil); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}

@@ -52,11 +52,11 @@ func decode[T any](t *testing.T, text []byte) (v T) {
 
 func TestReleasedNumbers(t *testing.T) {
 	got := fmt.Sprint(
-		extension.HealthTag, extension.StorageProblemsTag, extension.GroupViewTag, extension.TimeSeriesTag, extension.LogViewTag,
+		extension.HealthTag, extension.ProblemsTag, extension.GroupViewTag, extension.TimeSeriesTag, extension.LogViewTag,
 		extension.UnwritableTag, extension.ContactsTag, extension.SelfRepairTag, extension.LastEpochTag,
 		extension.HelloKey, extension.ClusterKey, extension.IdentityKey,
 	)
-	if want := "10000 10000 10001 10010 10011 10000 10001 10100 10000 26482 26483 26484"; got != want {
+	if want := "10000 10012 10001 10010 10011 10000 10001 10100 10000 26482 26483 26484"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 	got = fmt.Sprint(extension.KeepsCopyTag, extension.HiddenTag, extension.TopicIDTag, extension.ParkedOffsetType)

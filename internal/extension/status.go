@@ -2,13 +2,12 @@ package extension
 
 // The tagged fields with which the command line and the console read a node's state.
 const (
-	HealthTag          = 10_000
-	StorageProblemsTag = 10_000
-	GroupViewTag       = 10_001
-	TimeSeriesTag      = 10_010
-	LogViewTag         = 10_011
-	ProblemsTag        = 10_012
-	ServiceTag         = 10_013
+	HealthTag     = 10_000
+	GroupViewTag  = 10_001
+	TimeSeriesTag = 10_010
+	LogViewTag    = 10_011
+	ProblemsTag   = 10_012 // release 0.6 also sends 10,000 in this response, so that number is not free
+	ServiceTag    = 10_013
 )
 
 var _ = declare(
@@ -16,11 +15,6 @@ var _ = declare(
 		Kind: TaggedField, In: "DescribeCluster", Number: HealthTag, Permission: "none; the reasons need " + describeCluster,
 		Codec:   "request: `ready` or `in-sync`; response: text, with the state and then one line per reason",
 		Purpose: "a node's state, for `gregor health`",
-	},
-	Entry{
-		Kind: TaggedField, In: "DescribeLogDirs", Number: StorageProblemsTag, Permission: describeCluster,
-		Codec:   "response: text, with one line per problem",
-		Purpose: "a broker's problems, unless the request names topics, for `gregor cluster health` of earlier releases",
 	},
 	Entry{
 		Kind: TaggedField, In: "DescribeLogDirs", Number: ProblemsTag, Permission: describeCluster,

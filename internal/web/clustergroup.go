@@ -3,7 +3,6 @@ package web
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -116,16 +115,10 @@ func (r *ShareReport) add(leader int32, e *share.Explanation, now time.Time) {
 	}
 }
 
-// ExplainClusterGroup returns the report of a group from any broker. A broker of an earlier release must be the group's
-// coordinator.
+// ExplainClusterGroup returns the report of a group from any broker.
 func (c *Client) ExplainClusterGroup(ctx context.Context, id string) (*ClusterGroupReport, error) {
 	r := new(ClusterGroupReport)
-	err := c.Get(ctx, "/cluster/group?id="+url.QueryEscape(id), r)
-	if errors.Is(err, errBareStatus) {
-		local, err := c.ExplainGroup(ctx, id)
-		return &ClusterGroupReport{GroupReport: *local}, err
-	}
-	return r, err
+	return r, c.Get(ctx, "/cluster/group?id="+url.QueryEscape(id), r)
 }
 
 // rangesShown limits the ranges in flight that the text lists for one partition.

@@ -1,43 +1,15 @@
 package web
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"net/http"
-	"net/url"
 	"strings"
 
-	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
-// HandleGroups registers the route that `gregor explain GROUP` uses:
-//
-//	GET /group?id=GROUP   returns a GroupReport
-func (s *Server) HandleGroups(c *group.Coordinator) {
-	s.Handle("GET /group", JSON(func(r *http.Request) (any, error) {
-		id := r.URL.Query().Get("id")
-		switch e, err := c.Explain(r.Context(), id); {
-		case errors.Is(err, group.ErrGroupIDNotFound), errors.Is(err, group.ErrCoordinatorNotAvailable):
-			return nil, statusErrorf(http.StatusNotFound, "group %q does not exist", id)
-		case errors.Is(err, coordinator.ErrNotCoordinator):
-			return nil, statusErrorf(http.StatusNotFound, "this broker is not the coordinator of group %q; gregor groups list shows which broker is", id)
-		default:
-			return e, err
-		}
-	}))
-}
-
 // A GroupReport explains why a group is rebalancing and which members block the rebalance.
 type GroupReport group.Explanation
-
-// ExplainGroup returns the report of a group. The broker must be the group's coordinator.
-func (c *Client) ExplainGroup(ctx context.Context, id string) (*GroupReport, error) {
-	r := new(GroupReport)
-	return r, c.Get(ctx, "/group?id="+url.QueryEscape(id), r)
-}
 
 // Text returns the report as text.
 func (r *GroupReport) Text() string {

@@ -22,8 +22,6 @@ func indexEntries() []indexEntry {
 		{path: LivePath, description: "liveness"},
 		{path: explainPath, parameter: "TOPIC", description: "the compaction of a topic"},
 		{path: "/tier", parameter: "?topic=TOPIC", description: "the tiered storage of a topic"},
-		{path: "/group", parameter: "?id=GROUP", description: "a group that this broker coordinates"},
-		{path: "/shares", parameter: "?id=GROUP", description: "a share group's records in flight on this broker"},
 		{path: "/cluster/group", parameter: "?id=GROUP", description: "a group, as all brokers see it"},
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -57,18 +56,13 @@ func contactProblem(id int32, err error) Problem {
 	return p
 }
 
-// problemsIn extracts the problems from a broker's response. Earlier releases report them only as text, and Apache Kafka
-// reports only offline log directories.
+// problemsIn extracts the problems from a broker's response. Apache Kafka reports only offline log directories.
 func problemsIn(id int32, resp *kmsg.DescribeLogDirsResponse) (list []brokerProblem, _ error) {
 	node := fmt.Sprintf("broker %d", id)
 	var reported []problem.Problem
 	if encoded, found := extension.Find(&resp.UnknownTags, extension.ProblemsTag); found {
 		if err := json.Unmarshal(encoded, &reported); err != nil {
 			return nil, fmt.Errorf("cannot decode its problems: %w", err)
-		}
-	} else if text, found := extension.Find(&resp.UnknownTags, extension.StorageProblemsTag); found {
-		for line := range strings.SplitSeq(string(text), "\n") {
-			reported = append(reported, problem.FromLine(line))
 		}
 	} else {
 		reported = offlineDirProblems(resp)

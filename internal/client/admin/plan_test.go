@@ -100,7 +100,8 @@ func TestProblemsOfOtherBrokers(t *testing.T) {
 	}
 	resp := &kmsg.DescribeLogDirsResponse{Dirs: []kmsg.DescribeLogDirsResponseDir{{Dir: "/a"}, {Dir: "/b", ErrorCode: kerr.KafkaStorageError.Code}}}
 	f(resp, "storage: broker 1: log directory /b is offline; repair or replace the disk, then restart the broker")
-	resp.UnknownTags.Set(extension.StorageProblemsTag, []byte("a disk is full; free space\ndata is set aside; save it"))
+	resp.UnknownTags.Set(extension.ProblemsTag, []byte(`[{"code":"disk-full","kind":"disk","cause":"a disk is full","remedy":"free space"},
+		{"code":"records-set-aside","kind":"set-aside","cause":"data is set aside","remedy":"save it"}]`))
 	f(resp, "storage: broker 1: a disk is full; free space\nset-aside: broker 1: data is set aside; save it")
 }
 

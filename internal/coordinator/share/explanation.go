@@ -6,8 +6,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension"
 )
 
-// An Explanation describes the records that a share group has in flight on the partitions that one broker leads. The
-// HTTP route GET /shares?id=GROUP returns it.
+// An Explanation describes the records that a share group has in flight on the partitions that one broker leads.
 type Explanation struct {
 	Group              string                 `json:"group"`
 	Now                time.Time              `json:"now"`

@@ -29,14 +29,10 @@ const maxMarker = 4 << 10
 // TxnIndexVerified reports whether the transaction index has been verified or needs no verification.
 func (s *Segment) TxnIndexVerified() bool { return s.txnsVerified.Load() }
 
-// VerifyTxnIndex compares the .txnindex file with the batches and reports a mismatch as a *CorruptError. For a
-// transaction that starts before this segment it calls begins, which reports whether the producer's transaction could
-// start at that offset. An error from begins is returned.
-func (s *Segment) VerifyTxnIndex(begins func(producerID, offset int64) (bool, error)) error {
-	return s.VerifyScannedTxnIndex(nil, begins)
-}
-
-// VerifyScannedTxnIndex is VerifyTxnIndex, but reads no batch for an entry that the result of ScanTxns confirms.
+// VerifyScannedTxnIndex compares the .txnindex file with the batches and reports a mismatch as a *CorruptError. It
+// reads no batch for an entry that scanned, the result of ScanTxns, confirms. For a transaction that starts before this
+// segment it calls begins, which reports whether the producer's transaction could start at that offset. An error from
+// begins is returned.
 func (s *Segment) VerifyScannedTxnIndex(scanned []ScannedTxn, begins func(producerID, offset int64) (bool, error)) error {
 	txns, err := s.loadWholeTxns()
 	if err != nil {
@@ -142,7 +138,7 @@ func (p txnVerifier) verify(a AbortedTxn) error {
 
 // ContradictsTxn reports whether the batches show that a is not a transaction that was aborted in this segment. Corrupt
 // batches do not refute it. Neither does a gap at the marker's offset, because the .log file may belong to another log.
-// begins is as for VerifyTxnIndex.
+// begins is as for VerifyScannedTxnIndex.
 func (s *Segment) ContradictsTxn(a AbortedTxn, begins func(producerID, offset int64) (bool, error)) (bool, error) {
 	err := txnVerifier{s: s, begins: begins, allowGaps: true}.verify(a)
 	switch {

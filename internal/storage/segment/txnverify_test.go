@@ -95,9 +95,9 @@ func TestVerifyTxnIndex(t *testing.T) {
 			must(t, file.Close())
 		}
 		if l.s.TxnIndexVerified() {
-			t.Errorf("%s: marked as verified before VerifyTxnIndex", name)
+			t.Errorf("%s: marked as verified before the verification", name)
 		}
-		err := l.s.VerifyTxnIndex(noBegin)
+		err := l.s.VerifyScannedTxnIndex(nil, noBegin)
 		c, bad := errors.AsType[*CorruptError](err)
 		if bad != (position >= 0) || bad && (c.Position != position || !IsTxnIndexCorrupt(err)) || err != nil && !bad {
 			t.Errorf("%s: got %v", name, err)

@@ -114,7 +114,7 @@ func (p Problem) Affecting(names []string) Problem {
 	return p
 }
 
-// String returns the problem as one line. Clients of earlier releases receive only this form.
+// String returns the problem as one line.
 func (p Problem) String() string {
 	line := p.Cause
 	if p.Remedy != "" {

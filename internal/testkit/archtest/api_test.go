@@ -18,8 +18,8 @@ import (
 
 var update = flag.Bool("update", false, "rewrite api.txt")
 
-// public lists the packages that other modules may import. api.txt lists their exports. Changing or removing a line
-// there breaks compatibility, and adding one is a commitment.
+// public lists the packages that other modules may import. api.txt lists their exports, so that its diff shows a
+// reviewer what a change makes public or takes away.
 var public = []string{".", "gregortest", "gregortest/loopback", "record", "schemaregistry", "segment", "vfs", "vfs/vfstest"}
 
 func TestAPI(t *testing.T) {

@@ -2,7 +2,7 @@
 //
 //   - arch_test.go: the order of the folders, and which of them may import which library
 //   - linking_test.go: the public packages link no client code and no unlisted module
-//   - api_test.go, released_test.go: the public API matches api.txt, and keeps everything that was released
+//   - api_test.go: the public API matches api.txt
 //   - locks_test.go: no network call, metadata commit or unlisted sync happens under a mutex
 //   - variables_test.go: brokers in one process share no mutable global state
 //   - env_test.go, randomness_test.go: a broker gets files, connections and randomness only from its Env

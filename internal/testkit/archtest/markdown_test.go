@@ -111,14 +111,9 @@ func TestMarkdownLinks(t *testing.T) {
 	}
 }
 
-// Every page and heading exists that the Go source cites, or that testdata/cited.txt lists from the messages and alerts of a release.
+// Every page and heading exists that the Go source cites.
 func TestCitedPagesExist(t *testing.T) {
-	released, err := os.ReadFile("testdata/cited.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
 	pages, sources := repositoryFiles(t, ".md"), repositoryFiles(t, ".go")
-	sources["a release"] = string(released)
 	for name, source := range sources {
 		// This is much faster than the patterns, and each of their matches contains one of these strings.
 		if !strings.Contains(source, "docs/") && !strings.Contains(source, ".md") && !strings.Contains(source, "/doc.go") {

@@ -32,7 +32,6 @@
 //	go run ./internal/testkit/released/generate COMMIT ../old/gregor
 //
 // A change to the lines that Observe returns for an existing format requires the same for that format's release.
-// Package archtest has the names that a release has published; see TestReleasedAPI and TestReleasedNames there.
 package released
 
 // WorkDir stands for the directory that a set was unpacked to, in files that hold absolute paths.
