@@ -39,7 +39,7 @@ previous_image() {
 
 chart_images() {
   go -C ../tools/release run ./image/mkimage -fast -version dev "$GREGOR" "$WORK/image.tar" || return 1
-  [ -z "${LONG:-}" ] || { from_release 0.3 previous_image && from_release 0.4 previous_image && from_release 0.5 previous_image; }
+  [ -z "${LONG:-}" ] || previous_image
 }
 
 check "Kubernetes, helm and the other tools are installed" chart_tools

@@ -238,7 +238,7 @@ tiered_suite() {
       s3) tiered_store ;;
       azure) tiered_azure ;;
       restore) with_store tiered_restore ;;
-      previous) for release in 0.5 0.4 ${LONG:+0.3}; do from_release "$release" with_store tiered_previous; done ;;
+      previous) with_store tiered_previous ;;
       retention) tiered_retention ;;
       in-place) tiered_in_place ;;
       mixed) tiered_mixed ;;

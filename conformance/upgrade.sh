@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# A rolling upgrade from earlier releases under load, a rollback, and the upgrade again; sourced by run.
+# A rolling upgrade from the previous release under load, a rollback, and the upgrade again; sourced by run.
 
 # shellcheck source=/dev/null
 . ./ledger/cluster.sh
@@ -10,7 +10,7 @@
 # shellcheck source=/dev/null
 . ./ledger/mirrors.sh
 
-choose_parts 0.3 0.4 0.5 0.6 losses mirrors || return
+choose_parts rolling losses mirrors || return
 
 previous_begins() { trio_start "$PREVIOUS" 1 2 3 && trio_healthy && trio_topics && trio_begin_load && trio_verify; }
 
@@ -26,17 +26,14 @@ crash_each() {
   for id in 1 2 3; do trio_kill "$id" && trio_change_metadata && trio_start "${!id}" "$id" && trio_verify || return 1; done
 }
 
-# own_requests: the commands of both releases use gregor's extensions of the protocol, and the state that these store.
+# own_requests: these commands use gregor's extensions of the protocol, and the state that these store.
 own_requests() {
-  local binary
   local -x GREGOR_BROKER
   GREGOR_BROKER=$(trio_brokers)
-  for binary in "$GREGOR" "$PREVIOUS"; do
-    "$binary" explain isr1 && "$binary" set-aside list && "$binary" mirror list && "$binary" cluster describe &&
-      "$binary" topics create gone -p 3 -r 3 && echo kept | "$binary" produce gone && "$binary" topics delete gone -y &&
-      await 60 "$binary" topics undelete gone && trio_healthy && [ "$("$binary" consume gone --to-end)" = kept ] &&
-      "$binary" topics delete gone --purge -y || return 1
-  done
+  "$GREGOR" explain isr1 && "$GREGOR" set-aside list && "$GREGOR" mirror list && "$GREGOR" cluster describe &&
+    "$GREGOR" topics create gone -p 3 -r 3 && echo kept | "$GREGOR" produce gone && "$GREGOR" topics delete gone -y &&
+    await 60 "$GREGOR" topics undelete gone && trio_healthy && [ "$("$GREGOR" consume gone --to-end)" = kept ] &&
+    "$GREGOR" topics delete gone --purge -y
 }
 
 upgrade_ends() { trio_end && "$GREGOR" check "$TRIO"/state/[123]; }
@@ -47,7 +44,7 @@ upgrade_with() { # static|dynamic
   trio_step "it runs under load" previous_begins
   trio_step "one node is upgraded" roll "$GREGOR" 1
   trio_step "the mixed cluster survives a crash of each node" crash_each "$GREGOR" "${PREVIOUS:-}" "${PREVIOUS:-}"
-  [ "$PREVIOUS_RELEASE" = 0.3 ] || trio_step "it serves the commands of both releases" own_requests
+  trio_step "it serves the new commands" own_requests
   trio_step "the others are upgraded" roll "$GREGOR" 2 3
   trio_step "all are rolled back" roll "${PREVIOUS:-}" 2 1 3
   trio_step "all are upgraded again" roll "$GREGOR" 3 1 2
@@ -55,11 +52,8 @@ upgrade_with() { # static|dynamic
   trio_end >>"$LOG" 2>&1
 }
 
-for release in 0.3 0.4 0.5 0.6; do
-  has_part "$release" || continue
-  for quorum_kind in ${QUORUMS:-static dynamic}; do from_release "$release" upgrade_with "$quorum_kind"; done
-done
-for release in 0.4 0.5; do
-  if has_part losses; then from_release "$release" upgrade_with_losses; fi
-  if has_part mirrors; then from_release "$release" upgrade_with_mirrors; fi
-done
+if has_part rolling; then
+  for quorum_kind in ${QUORUMS:-static dynamic}; do upgrade_with "$quorum_kind"; done
+fi
+if has_part losses; then upgrade_with_losses; fi
+if has_part mirrors; then upgrade_with_mirrors; fi

@@ -40,7 +40,7 @@ func main() {
 	flag.StringVar(&o.checkout, "checkout", ".", "the `directory` with the chart and the manual")
 	flag.StringVar(&o.tools, "tools", "", "the `directory` into which chart.sh has installed Kubernetes")
 	flag.StringVar(&o.archive, "archive", "", "the OCI archive of the image gregor:dev")
-	flag.StringVar(&o.releases, "releases", "", "a `directory` with the source of each earlier release in VERSION/, and gregor:release-VERSION in VERSION.tar")
+	flag.StringVar(&o.releases, "releases", "", "a `directory` with the source of the previous release in VERSION/, and gregor:release-VERSION in VERSION.tar")
 	flag.StringVar(&o.kubeconfig, "kubeconfig", "", "create and delete namespaces in the cluster of this `file`, instead of starting one")
 	flag.StringVar(&o.image, "image", "", "with -kubeconfig: the `repository:tag` from which that cluster pulls the image")
 	pattern := flag.String("run", "", "run only the checks whose names match this regular `expression`")
@@ -107,9 +107,7 @@ func allChecks(o options, current, older *kubernetes) []check {
 		return checks
 	}
 	return slices.Insert(checks, 0,
-		check{"the chart and image of release 0.5 are upgraded in place", current.in("from-0-5", func(c *cluster) { upgradeFrom(c, "0.5") })},
-		check{"the chart and image of release 0.4 are upgraded in place", current.in("from-0-4", func(c *cluster) { upgradeFrom(c, "0.4") })},
-		check{"the chart and image of release 0.3 are upgraded in place", current.in("from-0-3", func(c *cluster) { upgradeFrom(c, "0.3") })},
+		check{"the chart and image of the previous release are upgraded in place", current.in("previous", func(c *cluster) { upgradeFrom(c, "0.6") })},
 		check{"a deleted pod whose node is slow still waits for a failed pod", current.in("slow-node", slowNodeWaits)},
 		check{"five pods survive a rolling update by controller manager 1.31", older.in("five-1-31", fivePods)},
 		check{"clients read while all disks are full, and the manual's procedure enlarges them", current.in("full", fullDisks)})

@@ -211,15 +211,11 @@ func upgradeFrom(c *cluster, release string) {
 	c.settle(3)
 	v := c.startVerifier()
 	c.upgrade("--set image.tag=dev")
-	if release == "0.3" {
-		c.sh("kubectl get configmap gregor") // the pods of that release mount it until they are updated
-	}
 	c.settle(3)
 	contains(c.sh("kubectl get statefulset gregor -o yaml"), "await_stop")
 	v.do(progressCommand)
 
 	c.upgrade("--set minReadySeconds=0,image.tag=release-" + release)
-	contains(c.fails("kubectl get configmap gregor"), "NotFound")
 	c.settle(3)
 	v.do(progressCommand)
 

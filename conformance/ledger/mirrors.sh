@@ -23,11 +23,6 @@ stopped_topics() { copy_status "$1" '.topics[] | select(.state != "mirroring") |
 mirrors_begin() {
   local mode topic
   MIRRORS_CLI=$PREVIOUS MIRRORS_END=5
-  # MIRRORS_FIRST is the first record that the mirror "source" keeps. 0.4 stores no delay, and follows deleted records at once.
-  case ${PREVIOUS_RELEASE:?} in
-    0.4) MIRRORS_DELAY=null MIRRORS_FIRST=3 ;;
-    *) MIRRORS_DELAY=86400000 MIRRORS_FIRST=1 ;;
-  esac
   echo offsets.topic.num.partitions=3 | tee -a "$TRIO"/[123].properties
   need jq && GREGOR=$PREVIOUS start_gregor "$TRIO/source" --set offsets.topic.num.partitions=1 && trio_start "$PREVIOUS" 1 2 3 && trio_healthy || return 1
   for topic in {source,local}.{trimmed,pinned,gone}; do
@@ -49,7 +44,7 @@ mirrors_continue() {
   for topic in {source,local}.{trimmed,pinned}; do echo $end | at_source produce "$topic" || return 1; done
   at_source groups reset following local.pinned --to $end --execute && soon prints $end copied_offset following &&
     soon prints 5 copied_offset moved || return 1
-  for topic in trimmed pinned; do copy_has source.$topic "$MIRRORS_FIRST" $end && copy_has local.$topic 1 $end || return 1; done
+  for topic in trimmed pinned; do copy_has source.$topic 1 $end && copy_has local.$topic 1 $end || return 1; done
   for mode in source local; do
     copy_has $mode.gone 1 5 && soon prints $mode.gone stopped_topics $mode && prints 900000000 copied_retention $mode.pinned || return 1
   done
@@ -69,7 +64,7 @@ mirrors_keep() {
   MIRRORS_CLI=$GREGOR
   at_source topics alter {source,local}.{trimmed,pinned} --config retention.ms=200000000 || return 1
   for mode in source local; do
-    at_copy mirror alter $mode --throttle 50MB && prints "$MIRRORS_DELAY" copy_status $mode .definition.delayMs &&
+    at_copy mirror alter $mode --throttle 50MB && prints 86400000 copy_status $mode .definition.delayMs &&
       soon prints 200000000 copied_retention $mode.trimmed && soon prints true copy_status $mode .ready || return 1
   done
   mirrors_continue && trio_healthy
@@ -80,7 +75,7 @@ mirrors_delete() {
     at_source topics delete-records {source,local}.{pinned,trimmed} --before 4 -y &&
     copy_has source.trimmed 5 "$MIRRORS_END" && copy_has local.trimmed 5 "$MIRRORS_END" &&
     soon prints "$(echo {local,source}.{pinned,trimmed})" copied_topics &&
-    copy_has source.pinned "$MIRRORS_FIRST" "$MIRRORS_END" && copy_has local.pinned 1 "$MIRRORS_END" && trio_healthy
+    copy_has source.pinned 1 "$MIRRORS_END" && copy_has local.pinned 1 "$MIRRORS_END" && trio_healthy
 }
 
 mirrors_regain_group() { at_source groups reset moved local.pinned --to 6 --execute && soon prints 6 copied_offset moved; }

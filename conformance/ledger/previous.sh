@@ -6,9 +6,6 @@ PREVIOUS_RELEASE=${PREVIOUS_RELEASE:-0.6}
 # previous_commit prints the commit of PREVIOUS_RELEASE, which is a release without a tag or any revision of git.
 previous_commit() {
   case $PREVIOUS_RELEASE in
-    0.3) echo 0bcc617a ;;
-    0.4) echo 2044bd9f ;;
-    0.5) echo fae5f485 ;;
     0.6) echo e630c084 ;;
     *) echo "$PREVIOUS_RELEASE" ;;
   esac
@@ -21,12 +18,4 @@ build_previous() {
   git cat-file -e "$(previous_commit)" || { echo "this checkout lacks release $PREVIOUS_RELEASE; fetch the history, or set PREVIOUS to its binary"; return 1; }
   mkdir -p "$PREVIOUS.source" && git -C .. archive "$(previous_commit)" | tar -x -C "$PREVIOUS.source" &&
     CGO_ENABLED=0 go -C "$PREVIOUS.source" build -buildvcs=false -o "$PREVIOUS" ./cmd/gregor && rm -r "$PREVIOUS.source"
-}
-
-# from_release RELEASE CMD... keeps the choice of the release from later suites.
-from_release() {
-  local PREVIOUS=${PREVIOUS:-}
-  [ "$1" = "$PREVIOUS_RELEASE" ] || PREVIOUS=
-  local PREVIOUS_RELEASE=$1
-  "${@:2}"
 }

@@ -160,22 +160,22 @@ tests:
     input_series:
       - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
         values: 1x60
-      - series: 'gregor_health_problems{job="j", instance="a", kind="metadata", severity="error"}'
-        values: 0x19 1x19 0x20
-      - series: 'gregor_health_problems{job="j", instance="a", kind="startup", severity="error"}'
+      - series: 'gregor_problems{job="j", instance="a", code="metadata-frozen", kind="metadata", severity="error"}'
+        values: _x20 1x19 stale
+      - series: 'gregor_problems{job="j", instance="a", code="joining", kind="startup", severity="error"}'
         values: 1x60
-      - series: 'gregor_health_problems{job="j", instance="a", kind="membership", severity="error"}'
+      - series: 'gregor_problems{job="j", instance="a", code="fenced", kind="membership", severity="error"}'
         values: 1x60
-      - series: 'gregor_health_problems{job="j", instance="a", kind="disk", severity="warning"}'
+      - series: 'gregor_problems{job="j", instance="a", code="disk-unreadable", kind="disk", severity="warning"}'
         values: 1x60
     alert_rule_test:
       - {alertname: GregorHealthError, eval_time: 24m, exp_alerts: []}
       - alertname: GregorHealthError
         eval_time: 25m
         exp_alerts:
-          - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1", kind: metadata}
+          - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1", kind: metadata, code: metadata-frozen}
             exp_annotations:
-              summary: "Node 1 cannot do its work because of a problem of the kind metadata."
+              summary: "Node 1 cannot do its work because of the problem metadata-frozen."
               runbook: docs/problems.md#gregorhealtherror
       - {alertname: GregorHealthError, eval_time: 59m, exp_alerts: []}
   - name: GregorHealthWarning
@@ -185,41 +185,22 @@ tests:
         values: 1x60
       - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
         values: 1x60
-      - series: 'gregor_health_problems{job="j", instance="a", kind="security", severity="warning"}'
-        values: 0x19 1x19 0x20
-      - series: 'gregor_health_problems{job="j", instance="a", kind="disk", severity="notice"}'
+      - series: 'gregor_problems{job="j", instance="a", code="unauthorized", kind="security", severity="warning"}'
+        values: _x20 1x19 stale
+      - series: 'gregor_problems{job="j", instance="a", code="disk-slow", kind="disk", severity="notice"}'
         values: 1x60
-      - series: 'gregor_health_problems{job="j", instance="a", kind="disk", severity="error"}'
+      - series: 'gregor_problems{job="j", instance="a", code="disk-full", kind="disk", severity="error"}'
         values: 1x60
     alert_rule_test:
       - {alertname: GregorHealthWarning, eval_time: 24m, exp_alerts: []}
       - alertname: GregorHealthWarning
         eval_time: 25m
         exp_alerts:
-          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1", kind: security}
+          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1", kind: security, code: unauthorized}
             exp_annotations:
-              summary: "Node 1 reports a problem of the kind security."
+              summary: "Node 1 reports the problem unauthorized."
               runbook: docs/problems.md#gregorhealthwarning
       - {alertname: GregorHealthWarning, eval_time: 59m, exp_alerts: []}
-  - name: a problem with a code
-    interval: 1m
-    input_series:
-      - series: 'kafka_server_raft_metrics_current_leader{job="j", instance="a"}'
-        values: 1x60
-      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
-        values: 1x10
-      - series: 'gregor_health_problems{job="j", instance="a", kind="mirror", severity="warning"}'
-        values: 1x10
-      - series: 'gregor_problems{job="j", instance="a", code="mirror-failed", kind="mirror", severity="warning"}'
-        values: 1x10
-    alert_rule_test:
-      - alertname: GregorHealthWarning
-        eval_time: 9m
-        exp_alerts:
-          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1", kind: mirror, code: mirror-failed}
-            exp_annotations:
-              summary: "Node 1 reports the problem mirror-failed."
-              runbook: docs/problems.md#gregorhealthwarning
   - name: GregorQuorumLost
     interval: 1m
     input_series:
@@ -252,35 +233,6 @@ tests:
         values: 1x60
       - series: 'kafka_server_raft_metrics_current_leader{job="j", instance="a"}'
         values: 1x19 stale _x18 1x20
-    alert_rule_test:
-      - {alertname: GregorQuorumLost, eval_time: 20m, exp_alerts: []}
-      - alertname: GregorQuorumLost
-        eval_time: 21m
-        exp_alerts:
-          - exp_labels: {severity: critical, cluster_id: c, code: no-controller}
-            exp_annotations:
-              summary: "No node knows of an active controller, so the metadata cannot change."
-              runbook: docs/problems.md#no-controller
-      - {alertname: GregorQuorumLost, eval_time: 59m, exp_alerts: []}
-  - name: GregorQuorumLost, a broker of an earlier version keeps reporting the last leader
-    interval: 1m
-    input_series:
-      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
-        values: 1x60
-      - series: 'gregor_info{job="j", instance="b", cluster_id="c", node_id="2"}'
-        values: 1x60
-      - series: 'gregor_info{job="j", instance="other", cluster_id="d", node_id="1"}'
-        values: 1x60
-      - series: 'kafka_server_raft_metrics_current_leader{job="j", instance="a"}'
-        values: 0x19 -1x19 0x20
-      - series: 'kafka_server_raft_metrics_current_leader{job="j", instance="b"}'
-        values: 0x60
-      - series: 'gregor_quorum_available{job="j", instance="b"}'
-        values: 1x19 0x19 1x20
-      - series: 'kafka_server_raft_metrics_current_leader{job="j", instance="other"}'
-        values: 1x60
-      - series: 'gregor_quorum_available{job="j", instance="other"}'
-        values: 1x60
     alert_rule_test:
       - {alertname: GregorQuorumLost, eval_time: 20m, exp_alerts: []}
       - alertname: GregorQuorumLost
@@ -501,7 +453,7 @@ tests:
     input_series:
       - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
         values: 1x60
-      - series: 'kafka_controller_controllerstats_uncleanleaderelections_total{job="j", instance="a"}'
+      - series: 'gregor_lossy_leader_elections_total{job="j", instance="a"}'
         values: 3x19 4x40
     alert_rule_test:
       - {alertname: GregorUncleanLeaderElection, eval_time: 19m, exp_alerts: []}
@@ -518,7 +470,7 @@ tests:
     input_series:
       - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
         values: _x20 1x40
-      - series: 'kafka_controller_controllerstats_uncleanleaderelections_total{job="j", instance="a"}'
+      - series: 'gregor_lossy_leader_elections_total{job="j", instance="a"}'
         values: _x20 1x40
       - series: 'process_start_time_seconds{job="j", instance="a"}'
         values: _x20 1190x40

@@ -95,27 +95,20 @@ groups:
         annotations:
           summary: "Node {{ $labels.node_id }} permanently uses {{ $value | humanizePercentage }} of its heap limit, so load can get it killed."
           runbook: docs/problems.md#gregormemorylow
-      # A node that is starting or has lost the controller is the subject of the other rules in this group. Earlier
-      # releases report only the kind of a problem.
+      # A node that is starting or has lost the controller is the subject of the other rules in this group.
       - alert: GregorHealthError
         expr: |
-          (
-            gregor_problems{severity="error", kind!~"startup|membership"}
-            or on (job, instance, kind) gregor_health_problems{severity="error", kind!~"startup|membership"} > 0
-          )
+          gregor_problems{severity="error", kind!~"startup|membership"}
           * on (job, instance) group_left (cluster_id, node_id) gregor_info
           unless on (namespace, cluster_id, node_id, code) ALERTS{code!="", alertname!~"GregorHealth.*"}
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "Node {{ $labels.node_id }} cannot do its work because of {{ with $labels.code }}the problem {{ . }}{{ else }}a problem of the kind {{ $labels.kind }}{{ end }}."
+          summary: "Node {{ $labels.node_id }} cannot do its work because of the problem {{ $labels.code }}."
           runbook: docs/problems.md#gregorhealtherror
       - alert: GregorHealthWarning
         expr: |
-          (
-            gregor_problems{severity="warning"}
-            or on (job, instance, kind) gregor_health_problems{severity="warning"} > 0
-          )
+          gregor_problems{severity="warning"}
           * on (job, instance) group_left (cluster_id, node_id) gregor_info
           unless on (namespace, cluster_id, code) ALERTS{code!="", alertname!~"GregorHealth.*"}
           unless on (namespace, cluster_id, code) label_replace(ALERTS{alertname="GregorOfflinePartitions"}, "code", "writes-failing", "", "")
@@ -123,14 +116,13 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.node_id }} reports {{ with $labels.code }}the problem {{ . }}{{ else }}a problem of the kind {{ $labels.kind }}{{ end }}."
+          summary: "Node {{ $labels.node_id }} reports the problem {{ $labels.code }}."
           runbook: docs/problems.md#gregorhealthwarning
-      # In earlier versions of gregor, a broker without a vote keeps reporting the last leader that it knew.
       - alert: GregorQuorumLost
         expr: |
           group by (namespace, cluster_id) (gregor_info)
           unless on (namespace, cluster_id) (
-            (kafka_server_raft_metrics_current_leader >= 0 unless on (job, instance) gregor_quorum_available == 0)
+            (kafka_server_raft_metrics_current_leader >= 0)
             * on (job, instance) group_left (cluster_id) gregor_info
           )
         for: 1m
@@ -259,16 +251,14 @@ groups:
         annotations:
           summary: "Self-repair has work that it cannot do."
           runbook: docs/problems.md#gregorselfrepairblocked
-      # Kafka's counter includes the elections after a crash that lost nothing, but earlier releases have no other.
-      - record: gregor:lossy_leader_elections:total
-        expr: gregor_lossy_leader_elections_total or kafka_controller_controllerstats_uncleanleaderelections_total and on (job, instance) gregor_info
+      # Kafka's counter includes the elections after a crash that lost nothing, so this rule uses gregor's.
       - alert: GregorUncleanLeaderElection
         expr: |
           max by (namespace, cluster_id) (
             (
-              increase(gregor:lossy_leader_elections:total[15m]) > 0
+              increase(gregor_lossy_leader_elections_total[15m]) > 0
               # An election during a broker's startup precedes its first scrape, so increase() does not count it.
-              or (gregor:lossy_leader_elections:total > 0 and on (job, instance) time() - process_start_time_seconds < 900)
+              or (gregor_lossy_leader_elections_total > 0 and on (job, instance) time() - process_start_time_seconds < 900)
             )
             * on (job, instance) group_left (cluster_id) gregor_info
           )

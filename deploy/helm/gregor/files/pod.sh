@@ -138,8 +138,7 @@ is_unready() { [[ $(wget -qO /dev/null -T 5 http://localhost:9644/health/rejoine
 worth_keeping() {
   [ ! -e "$out/stop-now" ] &&
     ! is_unready &&
-    [[ $(look_up "$CHART_DOMAIN") != *NXDOMAIN* ]] && # otherwise the release is being uninstalled
-    [[ $(gregor cluster --help) == *can-stop* ]]      # an earlier image lacks the command
+    [[ $(look_up "$CHART_DOMAIN") != *NXDOMAIN* ]] # otherwise the release is being uninstalled
 }
 
 # take_turn succeeds if no other pod is about to stop. can-stop alone would allow two pods to stop at once. A pod announces
