@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/random"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/testkit/cputime"
@@ -56,6 +57,7 @@ func (o benchLog) make(b *testing.B) *commitlog.Log {
 
 // BenchmarkMap builds the offset map of a log.
 func BenchmarkMap(b *testing.B) {
+	defer invariant.Suspend()()
 	for _, o := range []benchLog{
 		{records: 2_000_000, keys: 500_000, value: 100, inBatch: 100},
 		{records: 2_000_000, keys: 2_000_000, value: 100, inBatch: 100},
@@ -123,6 +125,7 @@ func readLimit(b *testing.B, l *commitlog.Log) time.Duration {
 
 // BenchmarkRewrite measures the rewrite phase alone, on logs where all, some or almost none of the records survive.
 func BenchmarkRewrite(b *testing.B) {
+	defer invariant.Suspend()()
 	for _, o := range []benchLog{
 		{records: 2_000_000, keys: 1 << 40, value: 100, inBatch: 100},
 		{records: 2_000_000, keys: 500_000, value: 100, inBatch: 100},

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io"
 	"math/bits"
+
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // An offsetMap records which record survives for each dirty key (Kafka's SkimpyOffsetMap). It is a hash table with open
@@ -15,8 +17,8 @@ import (
 //	+--------+--------+--------+
 //
 // A key goes into the first free slot at or after hi * slots / 2^64. This preserves the order of the digests, so a
-// resize moves through the table sequentially. The map starts with a small part of its memory, and doubles in place when
-// it is full. At its size limit it rejects new keys.
+// resize moves through the table sequentially. The map starts with a small part of its memory, and doubles in place
+// when it is full. At its size limit it rejects new keys.
 type offsetMap struct {
 	*hasher
 	slots      []slot
@@ -52,7 +54,8 @@ func mapSize(maxBytes, keys int64, loadFactor float64, versioned bool) (slots in
 	if versioned {
 		size += versionSize
 	}
-	n := max(2, min(maxBytes/size, int64(float64(keys)/validLoadFactor(loadFactor))+2))
+	needed := int64(float64(keys)/validLoadFactor(loadFactor)) + 2
+	n := max(2, min(maxBytes/size, needed)) // one key, so that a round makes progress, and one free slot
 	return int(n), n * size
 }
 
@@ -64,9 +67,10 @@ func validLoadFactor(f float64) float64 {
 }
 
 // newOffsetMap returns a map of the size that mapSize returns. The secret hash key is read from source.
-func newOffsetMap(source io.Reader, maxBytes, keys int64, loadFactor float64, versioned bool) (_ *offsetMap, err error) {
+func newOffsetMap(source io.Reader, maxBytes, keys int64, loadFactor float64, versioned bool) (*offsetMap, error) {
 	m := &offsetMap{hasher: newHasher(source), loadFactor: validLoadFactor(loadFactor), versioned: versioned}
 	m.limit, _ = mapSize(maxBytes, keys, loadFactor, versioned)
+	var err error
 	m.memory, err = allocate(m.limit * slotSize)
 	if err == nil && versioned {
 		m.versionsMemory, err = allocate(m.limit * versionSize)
@@ -94,7 +98,7 @@ func (m *offsetMap) resize(n int) {
 	if m.versioned {
 		m.versions = versionsOf(m.versionsMemory, n)
 	}
-	m.max = min(max(1, int(float64(n)*m.loadFactor)), n-1)
+	m.max = min(max(1, int(float64(n)*m.loadFactor)), n-1) // the search for a new key ends only at a free slot
 	for i := range old {
 		if old[i].digest != (digest{}) {
 			old[i].offset = ^old[i].offset
@@ -105,6 +109,27 @@ func (m *offsetMap) resize(n int) {
 			m.move(i)
 		}
 	}
+	if invariant.Enabled() {
+		invariant.Assert(m.checkKeys())
+	}
+}
+
+// checkKeys checks that a search finds each key. Otherwise its old values would stay after its tombstone has expired.
+func (m *offsetMap) checkKeys() error {
+	count := 0
+	for i, s := range m.slots {
+		if s.digest == (digest{}) {
+			continue
+		}
+		count++
+		if at, _ := m.find(s.digest); at != i {
+			return fmt.Errorf("the search for the key in slot %d of the offset map ends at slot %d", i, at)
+		}
+	}
+	if count != m.count {
+		return fmt.Errorf("offset map counts %d keys, but has %d", m.count, count)
+	}
+	return nil
 }
 
 // move swaps the marked key in slot i with the first free or marked slot from its home on. A search for the key
@@ -152,7 +177,8 @@ func (m *offsetMap) find(d digest) (i int, found bool) {
 // touch prefetches the slots of the entries into the CPU cache: the home slot, and the second slot after it, which is
 // often in the next cache line. Unlike the loads in find, these loads do not depend on each other and can overlap.
 func (m *offsetMap) touch(entries []entry) {
-	sink, slots := m.sink, m.slots
+	sink := m.sink
+	slots := m.slots
 	last := len(slots) - 1
 	for i := range entries {
 		home := m.home(entries[i].digest)
@@ -175,7 +201,7 @@ func (m *offsetMap) put(e *entry) bool {
 		}
 		m.count++
 	} else if m.versioned && e.version < m.versions[i] {
-		return true
+		return true // entries arrive in offset order, so the later one wins if the versions are equal
 	}
 	m.slots[i] = slot{e.digest, e.offset}
 	if m.versioned {
@@ -187,8 +213,14 @@ func (m *offsetMap) put(e *entry) bool {
 // raise is like put, but ignores keys that are not in the map.
 func (m *offsetMap) raise(e *entry) {
 	i, found := m.find(e.digest)
-	if found && (e.version > m.versions[i] || e.version == m.versions[i] && e.offset > m.slots[i].offset) {
-		m.slots[i].offset, m.versions[i] = e.offset, e.version
+	if !found {
+		return
+	}
+	hasHigherVersion := e.version > m.versions[i]
+	winsTie := e.version == m.versions[i] && e.offset > m.slots[i].offset
+	if hasHigherVersion || winsTie {
+		m.slots[i].offset = e.offset
+		m.versions[i] = e.version
 	}
 }
 
@@ -196,7 +228,7 @@ func (m *offsetMap) raise(e *entry) {
 func (m *offsetMap) superseded(e *entry) bool {
 	i, found := m.find(e.digest)
 	if m.versioned {
-		return found && e.offset != m.slots[i].offset
+		return found && e.offset != m.slots[i].offset // the survivor may be an earlier record
 	}
 	return found && e.offset < m.slots[i].offset
 }

@@ -102,7 +102,8 @@ func (s *sum192) add(word uint64, r *[2]uint64) {
 // fold deterministically reduces the sum to a number below 2^128 that is congruent to it modulo 2^127-1.
 func (s *sum192) fold() (lo, hi uint64) {
 	// The sum is below 2^127 + 2^127 * 2^65, so the part above has 65 bits.
-	up0, up1 := s.b>>63|s.c<<1, s.c>>63
+	up0 := s.b>>63 | s.c<<1
+	up1 := s.c >> 63
 	lo, carry := bits.Add64(s.a, up0, 0)
 	hi = s.b&^(1<<63) + up1 + carry
 	return lo, hi
