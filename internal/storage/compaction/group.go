@@ -15,7 +15,7 @@ type segmentSize struct {
 }
 
 func sizeOf(s commitlog.CleanSegment) (segmentSize, error) {
-	w := segmentSize{base: s.BaseOffset(), next: s.Next, bytes: s.Bytes, corrupt: len(s.CorruptRanges()) > 0}
+	w := segmentSize{base: s.BaseOffset(), next: s.Next, bytes: s.Bytes, corrupt: hasCorruption(s)}
 	var err error
 	w.offsets, w.times, err = s.IndexSizes()
 	return w, err
@@ -34,8 +34,11 @@ func group(segments []segmentSize, c *commitlog.Config) int {
 		sum.bytes += s.bytes
 		sum.offsets += s.offsets
 		sum.times += s.times
-		fits := sum.bytes <= int64(c.SegmentBytes) && sum.offsets <= int64(c.SegmentIndexBytes) && sum.times <= int64(c.SegmentIndexBytes) &&
-			(s.bytes == 0 || s.next-1-sum.base <= math.MaxInt32)
+		batchesFit := sum.bytes <= int64(c.SegmentBytes)
+		indexesFit := max(sum.offsets, sum.times) <= int64(c.SegmentIndexBytes)
+		// An index stores each offset in 32 bits, relative to the base offset.
+		offsetsFit := s.bytes == 0 || s.next-1-sum.base <= math.MaxInt32
+		fits := batchesFit && indexesFit && offsetsFit
 		if !fits || s.corrupt {
 			return n
 		}

@@ -2,6 +2,7 @@ package compaction
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"time"
 
@@ -42,24 +43,30 @@ func (o *output) begin(base int64) error {
 
 // keep appends the unchanged batch chunk[at:at+size]. The caller must not modify chunk until it has called endRun.
 func (o *output) keep(chunk []byte, at, size int, last int64) error {
-	if o.end != at || o.start == o.end {
+	continuesRun := o.start < o.end && o.end == at
+	if !continuesRun {
 		if err := o.endRun(); err != nil {
 			return err
 		}
-		o.chunk, o.start = chunk, at
+		o.chunk = chunk
+		o.start = at
 	}
-	o.end, o.runLast = at+size, last
+	o.end = at + size
+	o.runLast = last
 	return nil
 }
 
 // endRun writes or buffers the pending run and releases its chunk.
 func (o *output) endRun() error {
 	run := o.chunk[o.start:o.end]
-	o.chunk, o.start, o.end = nil, 0, 0
+	o.chunk = nil
+	o.start = 0
+	o.end = 0
 	if len(run) < directRun {
 		o.buf = append(o.buf, run...)
 		return o.wrote(o.runLast, len(run))
 	}
+	// The buffered batches have lower offsets than the run.
 	if err := o.flush(); err != nil {
 		return err
 	}
@@ -94,8 +101,9 @@ func (o *output) wrote(last int64, size int) error {
 // flush writes the buffered batches.
 func (o *output) flush() error {
 	err := o.write(o.buf, o.last)
-	if o.buf = o.buf[:0]; cap(o.buf) > 4*o.bufSize {
-		o.buf = nil
+	o.buf = o.buf[:0]
+	if cap(o.buf) > 4*o.bufSize {
+		o.buf = nil // one large batch must not hold its memory for the rest of the cleaning
 	}
 	return err
 }
@@ -127,6 +135,8 @@ func (o *output) write(set []byte, last int64) error {
 	return nil
 }
 
+// fits reports whether the index of the last output segment can address size more bytes that end at the offset last.
+// The limit is not segment.bytes, which only decides how segments are grouped.
 func (o *output) fits(size int, last int64) bool {
 	s := o.segments[len(o.segments)-1]
 	return s.Size()+int64(size) <= math.MaxInt32 && last-s.BaseOffset() <= math.MaxInt32
@@ -165,6 +175,14 @@ func (o *output) finish(modified time.Time) error {
 		if err := s.SetModTime(modified); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// checkWritten checks that no surviving batch is only in memory.
+func (o *output) checkWritten() error {
+	if pending := len(o.buf) + o.end - o.start; pending > 0 {
+		return fmt.Errorf("%d bytes of surviving batches are not in the cleaned segments", pending)
 	}
 	return nil
 }

@@ -26,9 +26,14 @@ type source struct {
 
 // open positions the source in segment s. The position must be the start of a batch.
 func (r *source) open(s commitlog.CleanSegment, position int64) {
-	r.CleanSegment, r.position, r.corrupt, r.scrubbed = s, position, false, false
+	r.CleanSegment = s
+	r.position = position
 	r.last = s.BaseOffset() - 1
-	if need := int(min(int64(r.size), s.Bytes)); len(r.buf) < need || len(r.buf) > r.size {
+	r.corrupt = false
+	r.scrubbed = false
+	need := int(min(int64(r.size), s.Bytes))
+	hasGrown := len(r.buf) > r.size // for a large batch of an earlier segment
+	if len(r.buf) < need || hasGrown {
 		r.buf = make([]byte, need)
 	}
 }
@@ -52,6 +57,7 @@ func (r *source) next() ([]byte, error) {
 		if !errors.Is(err, errCorruptSegment) {
 			return nil, err
 		}
+		// The scrub quarantines the invalid bytes, so that the next attempt skips them.
 		if err := r.scrub(); err != nil {
 			return nil, err
 		}
@@ -62,7 +68,8 @@ func (r *source) next() ([]byte, error) {
 func (r *source) skipQuarantined() error {
 	for _, d := range r.CorruptRanges() {
 		if d.Position <= r.position && r.position < d.Position+d.Size {
-			r.position, r.corrupt = d.Position+d.Size, true
+			r.position = d.Position + d.Size
+			r.corrupt = true
 		}
 	}
 	if r.position >= r.Bytes {
@@ -76,7 +83,12 @@ func (r *source) skipQuarantined() error {
 // that is invalid but still not quarantined after that cannot be skipped, and is an error.
 func (r *source) scrub() error {
 	if r.scrubbed {
-		return &segment.CorruptError{Path: r.Path(segment.LogFile), Position: r.position, Offset: r.last + 1, Err: errNotQuarantined}
+		return &segment.CorruptError{
+			Path:     r.Path(segment.LogFile),
+			Position: r.position,
+			Offset:   r.last + 1,
+			Err:      errNotQuarantined,
+		}
 	}
 	r.scrubbed = true
 	_, err := r.Scrub(nil)
@@ -90,7 +102,7 @@ func (r *source) read() ([]byte, error) {
 		return nil, err
 	}
 	good, err := r.goodBatches(r.buf[:n])
-	if good == 0 && err == record.ErrShort {
+	if firstExceedsBuffer := good == 0 && err == record.ErrShort; firstExceedsBuffer {
 		size, ok := r.sizeOfBatch(n)
 		if !ok {
 			return nil, errCorruptSegment
@@ -104,6 +116,7 @@ func (r *source) read() ([]byte, error) {
 	if good == 0 {
 		return nil, errors.Join(errCorruptSegment, err)
 	}
+	// If invalid bytes follow the good ones, the next read starts at them and reports them.
 	r.position += int64(good)
 	return r.buf[:good], nil
 }
@@ -111,7 +124,7 @@ func (r *source) read() ([]byte, error) {
 func (r *source) fill(n int) error {
 	err := r.ReadBytes(r.buf[:n], r.position)
 	if err == io.EOF {
-		err = io.ErrUnexpectedEOF
+		err = io.ErrUnexpectedEOF // the caller would take io.EOF for the end of the segment, and drop the rest
 	}
 	return err
 }
@@ -138,8 +151,8 @@ func (r *source) goodBatches(b []byte) (n int, err error) {
 		if err == nil {
 			err = batch.Verify()
 		}
-		if err == nil && (batch.LastOffset() <= r.last || batch.LastOffset() < batch.BaseOffset() || batch.LastOffset() >= r.Next) {
-			err = fmt.Errorf("batch has invalid last offset %d; the previous batch ends at %d", batch.LastOffset(), r.last)
+		if err == nil {
+			err = r.checkOffsets(batch)
 		}
 		if err != nil {
 			return n, err
@@ -148,4 +161,16 @@ func (r *source) goodBatches(b []byte) (n int, err error) {
 		n += len(batch)
 	}
 	return n, nil
+}
+
+// checkOffsets returns an error if a batch does not end between the previous one and the end of the segment. The
+// checksum does not cover the base offset.
+func (r *source) checkOffsets(b record.Batch) error {
+	last := b.LastOffset()
+	isInOrder := last > r.last && last >= b.BaseOffset()
+	isInSegment := last < r.Next
+	if isInOrder && isInSegment {
+		return nil
+	}
+	return fmt.Errorf("batch has invalid last offset %d; the previous batch ends at %d", last, r.last)
 }

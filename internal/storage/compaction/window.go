@@ -51,9 +51,10 @@ const (
 func (w *window) full() bool { return len(w.entries) >= windowEntries || len(w.plain) >= windowBytes }
 
 func (w *window) reset() {
-	w.batches, w.entries = w.batches[:0], w.entries[:0]
+	w.batches = w.batches[:0]
+	w.entries = w.entries[:0]
 	if cap(w.plain) > 2*windowBytes {
-		w.plain = nil
+		w.plain = nil // one large batch must not hold its memory for the rest of the cleaning
 	}
 	w.plain = w.plain[:0]
 }
@@ -84,7 +85,7 @@ func (w *window) load(r *recordReader) error {
 	if err != nil || b.unlisted {
 		w.entries = w.entries[:b.first]
 	}
-	b.unlisted = b.unlisted && err == nil
+	b.unlisted = b.unlisted && err == nil // window.each must not read a malformed batch again
 	b.end = len(w.entries)
 	return err
 }
@@ -149,7 +150,9 @@ func (w *window) loadStream(b *windowBatch, r *recordReader) error {
 	records.Open(b.Batch)
 	defer records.Close()
 	for records.Next() {
-		if b.unlisted = len(w.entries)-b.first == listedEntriesMax; !b.unlisted {
+		// The loop continues past the limit, because the rest of the batch must be validated too.
+		b.unlisted = len(w.entries)-b.first == listedEntriesMax
+		if !b.unlisted {
 			w.entries = append(w.entries, r.entry(&records))
 		}
 	}
@@ -159,7 +162,12 @@ func (w *window) loadStream(b *windowBatch, r *recordReader) error {
 // entry returns the entry of the current record.
 func (r *recordReader) entry(records *record.Reader) entry {
 	key := records.Key
-	e := entry{offset: records.Offset, keyless: key.IsNull(), tombstone: records.Value.IsNull(), version: records.Timestamp}
+	e := entry{
+		offset:    records.Offset,
+		version:   records.Timestamp,
+		keyless:   key.IsNull(),
+		tombstone: records.Value.IsNull(),
+	}
 	if key.Len() >= longKeyMin {
 		sum := sha256.New()
 		key.Each(func(piece []byte) { sum.Write(piece) })
