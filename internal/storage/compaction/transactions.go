@@ -39,7 +39,14 @@ func newTransactions() *transactions {
 
 // clone returns a deep copy, so that the caller can roll back.
 func (t *transactions) clone() *transactions {
-	c := &transactions{slices.Clone(t.coming), maps.Clone(t.known), make(map[int64]*abortedTxn), maps.Clone(t.committed), t.undecided, t.unseenRecords}
+	c := &transactions{
+		coming:        slices.Clone(t.coming),
+		known:         maps.Clone(t.known),
+		aborted:       make(map[int64]*abortedTxn),
+		committed:     maps.Clone(t.committed),
+		undecided:     t.undecided, // replaced, but never modified
+		unseenRecords: t.unseenRecords,
+	}
 	for id, a := range t.aborted {
 		copied := *a
 		c.aborted[id] = &copied
@@ -50,6 +57,7 @@ func (t *transactions) clone() *transactions {
 // add registers aborted transactions and ignores those that are already registered.
 func (t *transactions) add(list []segment.AbortedTxn) {
 	for _, a := range list {
+		// A transaction that spans several segments is listed for each of them.
 		if id := (txnID{a.ProducerID, a.FirstOffset}); !t.known[id] {
 			t.known[id] = true
 			t.coming = append(t.coming, a)
@@ -106,25 +114,36 @@ func (t *transactions) data(b record.Batch) bool {
 func (t *transactions) marker(b record.Batch) (empty bool, aborted *segment.AbortedTxn) {
 	t.begin(b.LastOffset())
 	if b.Count() == 0 {
-		return true, nil
+		return true, nil // an earlier cleaning has left only the header
 	}
 	kind, ok := b.ControlType()
 	switch {
 	case ok && kind == record.ControlAbort:
-		a := t.ongoing(b.ProducerID(), b.BaseOffset())
-		delete(t.aborted, b.ProducerID())
-		// The index of a copied log omits emptied batches. Their marker must stay, because a Kafka replica would otherwise
-		// keep the transaction open.
-		unindexed := t.committed[b.ProducerID()]
-		delete(t.committed, b.ProducerID())
-		if a != nil && (a.seen || unindexed || t.unseenRecords) {
-			return false, &a.AbortedTxn
-		}
-		return !unindexed && !t.unseenRecords, nil
+		return t.abort(b)
 	case ok && kind == record.ControlCommit:
-		seen := t.committed[b.ProducerID()]
-		delete(t.committed, b.ProducerID())
-		return !seen && !t.unseenRecords, nil
+		return t.commit(b), nil
 	}
-	return false, nil
+	return false, nil // a control batch that is not understood is kept
+}
+
+// abort is marker for an ABORT.
+func (t *transactions) abort(b record.Batch) (empty bool, aborted *segment.AbortedTxn) {
+	a := t.ongoing(b.ProducerID(), b.BaseOffset())
+	delete(t.aborted, b.ProducerID())
+	// The index of a copied log omits emptied batches. Their marker must stay, because a Kafka replica would otherwise
+	// keep the transaction open.
+	hasUnindexedBatches := t.committed[b.ProducerID()]
+	delete(t.committed, b.ProducerID())
+	mayHaveOtherBatches := hasUnindexedBatches || t.unseenRecords
+	if a != nil && (a.seen || mayHaveOtherBatches) {
+		return false, &a.AbortedTxn
+	}
+	return !mayHaveOtherBatches, nil
+}
+
+// commit is marker for a COMMIT.
+func (t *transactions) commit(b record.Batch) (empty bool) {
+	hasBatches := t.committed[b.ProducerID()]
+	delete(t.committed, b.ProducerID())
+	return !hasBatches && !t.unseenRecords
 }
