@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/memlimit"
 	"github.com/gregor-kafka/gregor/internal/support/random"
 	"github.com/gregor-kafka/gregor/internal/support/throttle"
@@ -42,7 +44,8 @@ type Plan struct {
 
 	CleanedBytes, DirtyBytes int64 // total size of the segments below FirstDirty, and of the dirty ones
 
-	// KeepTombstones keeps tombstones and transaction markers past delete.retention.ms, because another replica may lack them.
+	// KeepTombstones keeps tombstones and transaction markers past delete.retention.ms, because another replica may
+	// lack them.
 	KeepTombstones bool
 
 	Progress *Progress // optional; updated during the cleaning
@@ -109,11 +112,11 @@ type run struct {
 	latest  int64 // last offset that the offset map covers
 
 	txns                 *transactions
-	legacyDeleteHorizon  int64 // Unix time in ms; see legacyHorizon
-	keepLegacyTombstones bool  // the current segment's tombstones in format v0 or v1 are kept
-	keep                 []bool
+	legacyDeleteHorizon  int64  // Unix time in ms; see legacyHorizon
+	keepLegacyTombstones bool   // the current segment's tombstones in format v0 or v1 are kept
+	keep                 []bool // for each record of the batch that is being filtered, whether it survives
 	out                  output
-	unreadable           bool
+	loggedUnreadable     bool
 }
 
 // Clean runs one cleaning of a log. It builds the offset map from the dirty offsets until the map is full, and rewrites
@@ -138,13 +141,23 @@ func (c *Cleaner) Clean(ctx context.Context, permit hold.Permit, l *commitlog.Lo
 
 func (c *Cleaner) newRun(ctx context.Context, l *commitlog.Log, p Plan) *run {
 	r := &run{
-		ctx: ctx, throttle: c.o.Throttle, logger: c.o.Logger, random: c.o.Random, log: l, config: l.Config(), plan: p,
-		view: l.CleanerView(), now: c.o.Now().UnixMilli(), progress: p.Progress, txns: newTransactions(), maps: c.o.Maps,
+		ctx:      ctx,
+		maps:     c.o.Maps,
+		throttle: c.o.Throttle,
+		logger:   c.o.Logger,
+		random:   c.o.Random,
+		log:      l,
+		config:   l.Config(),
+		plan:     p,
+		view:     l.CleanerView(),
+		now:      c.o.Now().UnixMilli(),
+		progress: p.Progress,
+		txns:     newTransactions(),
 	}
 	if r.progress == nil {
 		r.progress = &Progress{}
 	}
-	r.source.size = max(c.o.BufferBytes/2, 1<<10)
+	r.source.size = max(c.o.BufferBytes/2, 1<<10) // the other half is for the output
 	r.source.large = max(c.o.MaxMessageBytes, r.config.MaxMessageBytes)
 	r.reading = recordReader{strategy: r.config.CompactionStrategy, header: r.config.CompactionHeader}
 	r.result.EndOffset = p.FirstDirty
@@ -163,7 +176,8 @@ func (r *run) clean(mapBytes int64, loadFactor float64) error {
 	if r.legacyDeleteHorizon, err = r.legacyHorizon(); err != nil {
 		return err
 	}
-	keys, versioned := r.plan.FirstUncleanable-r.plan.FirstDirty, r.reading.strategy != commitlog.CompactByOffset
+	keys := r.plan.FirstUncleanable - r.plan.FirstDirty // at most, if each dirty record has its own
+	versioned := r.reading.strategy != commitlog.CompactByOffset
 	_, bytes := mapSize(mapBytes, keys, loadFactor, versioned)
 	if err := r.maps.Acquire(r.ctx, bytes); err != nil {
 		return err
@@ -179,11 +193,15 @@ func (r *run) clean(mapBytes int64, loadFactor float64) error {
 	if err := r.buildMap(); err != nil {
 		return err
 	}
-	r.result.MapEntries, r.result.MapSlots = int64(r.m.count), mapBytes/slotSize
+	r.result.MapEntries = int64(r.m.count)
+	r.result.MapSlots = mapBytes / slotSize
 	mapped := time.Now()
 	r.result.MapDuration = mapped.Sub(began)
 	if err := r.rewrite(); err != nil {
 		return err
+	}
+	if invariant.Enabled() {
+		invariant.Assert(r.checkRemovals())
 	}
 	r.result.RewriteDuration = time.Since(mapped)
 	r.result.EndOffset = r.latest + 1
@@ -192,12 +210,30 @@ func (r *run) clean(mapBytes int64, loadFactor float64) error {
 
 // checkPlan rejects a stale plan. A plan becomes stale when the log is truncated or its high watermark moves back.
 func (r *run) checkPlan() error {
-	for _, s := range r.view.Segments {
-		if s.BaseOffset() == r.plan.FirstUncleanable && r.plan.FirstUncleanable <= r.view.LastStable && r.plan.FirstDirty < r.plan.FirstUncleanable {
-			return nil
-		}
+	end := r.plan.FirstUncleanable
+	endsAtSegment := slices.ContainsFunc(r.view.Segments, func(s commitlog.CleanSegment) bool {
+		return s.BaseOffset() == end
+	})
+	isStable := end <= r.view.LastStable
+	hasDirtyOffsets := r.plan.FirstDirty < end
+	if endsAtSegment && isStable && hasDirtyOffsets {
+		return nil
 	}
 	return fmt.Errorf("%v: %w", r.log.Partition(), commitlog.ErrSegmentsChanged)
+}
+
+// checkRemovals checks that each record that the rewrite has removed had a reason, and one that the plan allows.
+func (r *run) checkRemovals() error {
+	result := &r.result
+	removed := result.RecordsRead - result.RecordsWritten
+	explained := result.Superseded + result.Tombstones + result.Aborted + result.Keyless + result.Markers
+	switch {
+	case removed != explained:
+		return fmt.Errorf("cleaning has removed %d records, but has reasons for %d", removed, explained)
+	case r.plan.KeepTombstones && result.Tombstones > 0:
+		return fmt.Errorf("cleaning has removed %d tombstones that another replica may lack", result.Tombstones)
+	}
+	return nil
 }
 
 // use charges I/O to the throttle. It is also the point at which a cleaning notices that it was canceled.
@@ -211,13 +247,14 @@ func (r *run) wrote(bytes int) error {
 
 // classifyError converts an error of a cleaning to one of the errors that Clean documents.
 func (r *run) classifyError(err error) error {
-	_, known := errors.AsType[*commitlog.DiskFullError](err)
+	_, isClassified := errors.AsType[*commitlog.DiskFullError](err)
 	switch {
 	case r.ctx.Err() != nil:
 		return r.ctx.Err()
 	case r.view.Stale():
+		// A truncation shortens the files under the view, so the error does not show that the log is corrupt.
 		return errors.Join(commitlog.ErrSegmentsChanged, err)
-	case vfs.IsFull(err) && !known:
+	case vfs.IsFull(err) && !isClassified:
 		return &commitlog.DiskFullError{Partition: r.log.Partition(), Op: "clean", Err: err}
 	}
 	return err

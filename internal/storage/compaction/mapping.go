@@ -16,6 +16,7 @@ func (r *run) buildMap() error {
 		return err
 	}
 	if !full {
+		// The range may end with markers or aborted batches, which never reach the map.
 		r.latest = r.plan.FirstUncleanable - 1
 	}
 	if r.m.versioned {
@@ -92,6 +93,7 @@ func (r *run) mapBatch(b record.Batch, txns *transactions) {
 		txns.marker(b)
 		return
 	}
+	// A record that is aborted, or may turn out to be, must not supersede a committed one.
 	if txns.isUndecided(b) || txns.data(b) {
 		return
 	}
@@ -112,7 +114,7 @@ func (r *run) mapWindow() (full bool, err error) {
 			return !full
 		})
 		if full {
-			return true, nil
+			return true, nil // r.latest stays inside the batch, where the next round continues
 		}
 		r.latest = max(r.latest, b.LastOffset())
 	}
@@ -122,7 +124,8 @@ func (r *run) mapWindow() (full bool, err error) {
 func (r *run) mapEntries(entries []entry) (full bool) {
 	for i := range entries {
 		e := &entries[i]
-		if e.keyless || e.offset < r.plan.FirstDirty {
+		isClean := e.offset < r.plan.FirstDirty // the previous round may have ended inside this batch
+		if e.keyless || isClean {
 			continue
 		}
 		if !r.m.put(e) {
@@ -153,10 +156,13 @@ func (r *run) raiseWindow() (full bool, err error) {
 
 // logUnreadable logs a batch that has a valid checksum but cannot be decoded. It logs at most once per cleaning.
 func (r *run) logUnreadable(b record.Batch, err error) {
-	if !r.unreadable {
-		r.unreadable = true
-		r.logger.Error("batch is not compacted because its records cannot be decoded; later tombstones and transaction markers are kept", "partition", r.log.Partition(), "offset", b.BaseOffset(), "err", err)
+	if r.loggedUnreadable {
+		return
 	}
+	r.loggedUnreadable = true
+	r.logger.Error("batch is not compacted because its records cannot be decoded; "+
+		"later tombstones and transaction markers are kept",
+		"partition", r.log.Partition(), "offset", b.BaseOffset(), "err", err)
 }
 
 // legacyHorizon returns the modification time of the newest clean segment minus delete.retention.ms. Tombstones in

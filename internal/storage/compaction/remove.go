@@ -23,14 +23,15 @@ var (
 	ErrTooRecent = errors.New("min.compaction.lag.ms still keeps a record")
 )
 
-// Remove rewrites the segments that have obsolete records, oldest first, so that no key goes back to an earlier value. The log must
-// have the records that supersede them below its high watermark. Tombstones and markers stay until a cleaning expires them. The other
-// errors are those of Clean.
+// Remove rewrites the segments that have obsolete records, oldest first, so that no key goes back to an earlier value.
+// The log must have the records that supersede them below its high watermark. Tombstones and markers stay until a
+// cleaning expires them. The other errors are those of Clean.
 func (c *Cleaner) Remove(ctx context.Context, permit hold.Permit, l *commitlog.Log, what Removal) error {
 	if err := permit.Check(hold.Compact); err != nil {
 		return err
 	}
-	if segments := l.Offsets().CleanSegments(); segments[len(segments)-1].BaseOffset() < what.End {
+	segments := l.Offsets().CleanSegments()
+	if active := segments[len(segments)-1]; active.BaseOffset() < what.End { // only sealed segments can be replaced
 		if err := l.Roll(); err != nil {
 			return err
 		}
@@ -51,9 +52,12 @@ type remover struct {
 
 func (r remover) remove() error {
 	segments := r.view.Between(r.First, r.End)
-	if _, hole := r.log.FirstHole(); hole || len(segments) > 0 && segments[len(segments)-1].Next > r.view.LastStable {
+	_, hasHole := r.log.FirstHole() // a follower gives up the records after it, which may be the superseding ones
+	endsUnstable := len(segments) > 0 && segments[len(segments)-1].Next > r.view.LastStable
+	if hasHole || endsUnstable {
 		return ErrUnstable
 	}
+	// A power failure must not lose a record after the older record that it supersedes was removed.
 	if err := r.log.FlushTo(r.view.HighWatermark); err != nil {
 		return err
 	}
@@ -73,6 +77,7 @@ func (r remover) remove() error {
 	return nil
 }
 
+// eachBatch visits the batches of a segment. It fails at a corrupt range, whose bytes a rewrite would discard.
 func (r remover) eachBatch(s commitlog.CleanSegment, visit func(record.Batch) error) error {
 	for r.source.open(s, 0); ; {
 		chunk, err := r.source.next()
@@ -104,9 +109,13 @@ func (r remover) losesRecords(b record.Batch) bool {
 	records.Open(b)
 	defer records.Close()
 	for r.keep = r.keep[:0]; records.Next(); {
-		r.keep = append(r.keep, records.Offset < r.First || records.Offset >= r.End || records.Value.IsNull() || !r.Obsolete(&records))
+		inRange := r.First <= records.Offset && records.Offset < r.End
+		isTombstone := records.Value.IsNull()
+		isRemoved := inRange && !isTombstone && r.Obsolete(&records)
+		r.keep = append(r.keep, !isRemoved)
 	}
-	return records.Err() == nil && slices.Contains(r.keep, false)
+	isReadable := records.Err() == nil // r.keep is incomplete otherwise, so the batch is copied
+	return isReadable && slices.Contains(r.keep, false)
 }
 
 // copyRemaining writes a segment without its obsolete records to the output.
@@ -116,28 +125,36 @@ func (r remover) copyRemaining(s commitlog.CleanSegment) error {
 		return err
 	}
 	for _, a := range aborted {
+		// An entry belongs to the index of the segment that has its marker.
 		if s.BaseOffset() <= a.LastOffset && a.LastOffset < s.Next {
 			r.out.aborted = append(r.out.aborted, a)
 		}
 	}
 	return r.eachBatch(s, func(b record.Batch) error {
-		return r.out.rebuild(b.LastOffset(), func(dst []byte) ([]byte, error) { return r.appendRemaining(dst, b, b.NextOffset() == s.Next) })
+		endsSegment := b.NextOffset() == s.Next
+		return r.out.rebuild(b.LastOffset(), func(dst []byte) ([]byte, error) {
+			return r.appendRemaining(dst, b, endsSegment)
+		})
 	})
 }
 
+// appendRemaining appends what remains of a batch to dst: all of it, some records, its header, or nothing.
 func (r remover) appendRemaining(dst []byte, b record.Batch, endsSegment bool) ([]byte, error) {
-	switch lag := r.config.MinCompactionLagMs; {
-	case !r.losesRecords(b):
+	if !r.losesRecords(b) {
 		return append(dst, b...), nil
-	case lag > 0 && b.MaxTimestamp() > r.now-lag:
+	}
+	if lag := r.config.MinCompactionLagMs; lag > 0 && b.MaxTimestamp() > r.now-lag {
 		return dst, ErrTooRecent
-	case slices.Contains(r.keep, true):
+	}
+	if slices.Contains(r.keep, true) {
 		filtered := windowBatch{Batch: b}
 		if b.Magic() >= 2 && b.Codec() == record.None {
 			filtered.records = b[record.HeaderSize:]
 		}
 		return r.appendRetained(dst, &filtered)
-	case b.Magic() >= 2 && (endsSegment || r.view.EndsProducer(b.ProducerID(), b.ProducerEpoch(), b.LastOffset(), false)):
+	}
+	canBeEmpty := b.Magic() >= 2
+	if canBeEmpty && (endsSegment || r.endsProducer(b)) {
 		return append(dst, record.EmptyBatch(b)...), nil
 	}
 	return dst, nil

@@ -7,6 +7,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // A retention specifies what happens to a batch (Kafka's BatchRetention).
@@ -17,7 +18,6 @@ const (
 	retainBatch                        // copy it unchanged
 	retainEmpty                        // drop its records, and keep its header if keepEmpty is set
 	retainWithHorizon                  // keep it and set a delete horizon
-	retainNothing
 )
 
 // rewrite replaces the segments that the offset map covers, one group at a time.
@@ -32,11 +32,14 @@ func (r *run) rewrite() error {
 	}
 	for len(segments) > 0 {
 		n := group(sizes, &r.config)
-		txns, result := r.txns.clone(), r.result
+		txnsBefore := r.txns.clone()
+		resultBefore := r.result
 		err := r.rewriteGroup(segments[:n], sizes[0].corrupt)
 		if errors.Is(err, errCorruptSegment) {
-			// The corrupt range is now known. Regroup, so that the next group ends before the corrupt segment.
-			r.txns, r.result = txns, result
+			// The corrupt range is now known. Regroup, so that the next group ends before the corrupt segment. The
+			// batches before it are then read again, and must not be tracked or counted twice.
+			r.txns = txnsBefore
+			r.result = resultBefore
 			for i := range n {
 				sizes[i].corrupt = hasCorruption(segments[i])
 			}
@@ -45,7 +48,8 @@ func (r *run) rewrite() error {
 		if err != nil {
 			return err
 		}
-		segments, sizes = segments[n:], sizes[n:]
+		segments = segments[n:]
+		sizes = sizes[n:]
 	}
 	return nil
 }
@@ -62,6 +66,9 @@ func (r *run) replaceGroup(group []commitlog.CleanSegment, rewrite func(commitlo
 	r.out = output{log: r.log, used: r.wrote, bufSize: r.source.size, buf: r.out.buf[:0]}
 	err := r.fillOutput(group, rewrite)
 	if err == nil {
+		if invariant.Enabled() {
+			invariant.Assert(r.out.checkWritten())
+		}
 		old := make([]*segment.Segment, len(group))
 		for i, s := range group {
 			old[i] = s.Segment
@@ -126,7 +133,9 @@ func (r *run) skipCorruptSegment(s commitlog.CleanSegment) error {
 	}
 	r.markUnseenRecords()
 	r.result.Damaged++
-	r.logger.Warn("corrupt segment is not compacted; later tombstones and transaction markers are kept until it is repaired or deleted", "partition", r.log.Partition(), "segment", s.BaseOffset())
+	r.logger.Warn("corrupt segment is not compacted; "+
+		"later tombstones and transaction markers are kept until it is repaired or deleted",
+		"partition", r.log.Partition(), "segment", s.BaseOffset())
 	return nil
 }
 
@@ -134,6 +143,8 @@ func (r *run) skipCorruptSegment(s commitlog.CleanSegment) error {
 // tombstones and transaction markers are then kept.
 func (r *run) markUnseenRecords() { r.txns.unseenRecords = true }
 
+// rewriteSegment writes the surviving batches of a segment to the output. It returns errCorruptSegment at a corrupt
+// range, whose bytes must remain available for repair.
 func (r *run) rewriteSegment(s commitlog.CleanSegment) error {
 	aborted, undecided, err := r.view.Aborted(s.BaseOffset(), s.Next)
 	if err != nil {
@@ -149,7 +160,7 @@ func (r *run) rewriteSegment(s commitlog.CleanSegment) error {
 	r.source.open(s, 0)
 	for {
 		chunk, err := r.source.next()
-		if r.source.corrupt {
+		if r.source.corrupt { // before io.EOF, because the range may be at the end of the segment
 			return errCorruptSegment
 		}
 		if err == io.EOF {
@@ -183,18 +194,19 @@ func (r *run) rewriteChunk(chunk []byte) error {
 	if err := r.writeWindow(chunk); err != nil {
 		return err
 	}
-	return r.out.endRun()
+	return r.out.endRun() // the next read overwrites the chunk
 }
 
 // classifyBatch chooses the retention of a batch from its header (internal/storage/compaction/doc.go).
 func (r *run) classifyBatch(b *windowBatch) {
 	r.result.BatchesRead++
-	b.keepEmpty = b.NextOffset() == r.plan.FirstUncleanable ||
-		r.view.EndsProducer(b.ProducerID(), b.ProducerEpoch(), b.LastOffset(), b.IsControl())
+	endsRange := b.NextOffset() == r.plan.FirstUncleanable
+	b.keepEmpty = endsRange || r.endsProducer(b.Batch)
 	switch {
 	case b.IsControl():
 		r.classifyMarker(b)
 	case r.txns.isUndecided(b.Batch):
+		// The transaction may turn out to be committed, so later tombstones must outlast its records.
 		b.retention = retainBatch
 		r.markUnseenRecords()
 		r.countKept(b)
@@ -202,7 +214,7 @@ func (r *run) classifyBatch(b *windowBatch) {
 		b.retention = retainEmpty
 		r.countRemoved(b, &r.result.Aborted)
 	case b.Count() == 0:
-		b.retention = retainEmpty
+		b.retention = retainEmpty // an earlier cleaning has kept the header, which may no longer be needed
 	default:
 		b.retention = retainFiltered
 		if err := r.window.load(&r.reading); err != nil {
@@ -213,18 +225,25 @@ func (r *run) classifyBatch(b *windowBatch) {
 	}
 }
 
+// endsProducer reports whether a replay needs the header of a batch to restore its producer's epoch and sequence.
+func (r *run) endsProducer(b record.Batch) bool {
+	return r.view.EndsProducer(b.ProducerID(), b.ProducerEpoch(), b.LastOffset(), b.IsControl())
+}
+
+// classifyMarker chooses the retention of a control batch. A marker is removed in two steps, like a tombstone.
 func (r *run) classifyMarker(b *windowBatch) {
-	empty, aborted := r.txns.marker(b.Batch)
+	isTxnEmpty, aborted := r.txns.marker(b.Batch)
 	if aborted != nil {
 		r.out.aborted = append(r.out.aborted, *aborted)
 	}
-	switch horizon, ok := b.DeleteHorizon(); {
+	switch horizon, hasHorizon := b.DeleteHorizon(); {
 	case b.Count() == 0:
 		b.retention = retainEmpty
-	case !empty:
+	case !isTxnEmpty:
 		b.retention = retainBatch
 		r.countKept(b)
-	case !ok:
+	case !hasHorizon:
+		// A consumer that has read the records before their removal needs delete.retention.ms to reach the marker.
 		b.retention = retainWithHorizon
 		r.countKept(b)
 	case horizon <= r.now && !r.plan.KeepTombstones:
@@ -266,38 +285,41 @@ func (r *run) writeWindow(chunk []byte) error {
 // filter decides which records of a batch survive, and sets the retention of the batch accordingly.
 func (r *run) filter(b *windowBatch) {
 	r.keep = r.keep[:0]
-	kept, tombstones := 0, false
-	alive := r.tombstonesLive(b.Batch)
+	kept := 0
+	keepsTombstone := false
+	tombstonesLive := r.tombstonesLive(b.Batch)
 	r.window.each(b, &r.reading, func(entries []entry) bool {
 		for k := range entries {
 			e := &entries[k]
-			keep := r.retains(e, alive)
+			keep := r.retains(e, tombstonesLive)
 			r.keep = append(r.keep, keep)
 			if keep {
 				kept++
-				tombstones = tombstones || e.tombstone
+				keepsTombstone = keepsTombstone || e.tombstone
 			}
 		}
 		return true
 	})
 	if b.unlisted {
-		r.progress.Records.Add(int64(len(r.keep)))
+		r.progress.Records.Add(int64(len(r.keep))) // writeWindow counts only the listed entries
 	}
 	r.result.RecordsRead += int64(len(r.keep))
 	r.result.RecordsWritten += int64(kept)
-	switch _, has := b.DeleteHorizon(); {
+	_, hasHorizon := b.DeleteHorizon()
+	canGetHorizon := b.Magic() >= 2 && !hasHorizon // older formats have no field for it
+	switch {
 	case kept == 0:
 		b.retention = retainEmpty
-	case tombstones && b.Magic() >= 2 && !has && !r.deletedRecordsMayRemain():
+	case keepsTombstone && canGetHorizon && !r.deletedRecordsMayRemain():
 		b.retention = retainWithHorizon
 	case kept == len(r.keep):
 		b.retention = retainBatch
 	}
 }
 
-// deletedRecordsMayRemain reports whether this log or another replica may still have records that a tombstone at the current
-// position deletes. The tombstone then gets no delete horizon, because a consumer that reads those records needs
-// delete.retention.ms to reach it.
+// deletedRecordsMayRemain reports whether this log or another replica may still have records that a tombstone at the
+// current position deletes. The tombstone then gets no delete horizon, because a consumer that reads those records
+// needs delete.retention.ms to reach it.
 func (r *run) deletedRecordsMayRemain() bool { return r.txns.unseenRecords || r.plan.KeepTombstones }
 
 // tombstonesLive reports whether readers may still need the tombstones of a batch.
@@ -316,7 +338,7 @@ func (r *run) tombstonesLive(b record.Batch) bool {
 func (r *run) retains(e *entry, tombstonesLive bool) bool {
 	switch {
 	case e.offset > r.latest:
-		return true
+		return true // the map does not cover it, so a tombstone here has not removed the earlier values yet
 	case e.keyless:
 		r.result.Keyless++
 		return false
@@ -338,10 +360,13 @@ func (r *run) write(b *windowBatch, chunk []byte) error {
 		r.result.BatchesCopied++
 		return r.out.keep(chunk, b.at, len(b.Batch), last)
 	case retainEmpty:
-		if !b.keepEmpty || b.Magic() < 2 {
+		canBeEmpty := b.Magic() >= 2
+		if !b.keepEmpty || !canBeEmpty {
 			return nil
 		}
-		return r.out.rebuild(last, func(dst []byte) ([]byte, error) { return append(dst, record.EmptyBatch(b.Batch)...), nil })
+		return r.out.rebuild(last, func(dst []byte) ([]byte, error) {
+			return append(dst, record.EmptyBatch(b.Batch)...), nil
+		})
 	}
 	err := r.out.rebuild(last, func(dst []byte) ([]byte, error) { return r.appendRetained(dst, b) })
 	if _, grows := errors.AsType[*record.TooLargeError](err); grows {
@@ -360,8 +385,10 @@ func (r *run) appendRetained(dst []byte, b *windowBatch) ([]byte, error) {
 	if b.retention == retainWithHorizon {
 		o.DeleteHorizon = r.now + r.config.DeleteRetentionMs
 	}
-	keep, records := r.keep, b.records
+	keep := r.keep
+	records := b.records
 	if b.IsControl() {
+		// A marker is never loaded or filtered, so r.keep describes another batch.
 		keep = make([]bool, b.Count())
 		for i := range keep {
 			keep[i] = true
