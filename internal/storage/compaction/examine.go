@@ -51,8 +51,9 @@ type Budget struct {
 	Time  time.Duration
 }
 
-// Examine reads the record at an offset of the local log. In a compacted log it also searches for a record that supersedes
-// it, with the code that builds the offset map. It changes nothing, except that it quarantines corruption as any read does.
+// Examine reads the record at an offset of the local log. In a compacted log it also searches for a record that
+// supersedes it, with the code that builds the offset map. It changes nothing, except that it quarantines corruption as
+// any read does.
 func (c *Cleaner) Examine(ctx context.Context, l *commitlog.Log, offset int64, budget Budget) (Finding, error) {
 	r := c.newRun(ctx, l, Plan{})
 	defer r.view.Release()
@@ -65,10 +66,18 @@ func (c *Cleaner) Examine(ctx context.Context, l *commitlog.Log, offset int64, b
 	if err == nil && b != nil {
 		err = x.read(b, offset)
 	}
-	if err == nil && x.Exists && r.config.Compact && !x.Unreadable && !x.Marker && !x.Keyless && x.Outcome != Aborted && x.Outcome != Undecided {
+	if err == nil && r.config.Compact && x.canBeSuperseded() {
 		err = x.search(budget)
 	}
 	return x.Finding, err
+}
+
+// canBeSuperseded reports whether a cleaning would look the record up in the offset map.
+func (f *Finding) canBeSuperseded() bool {
+	isReadable := f.Exists && !f.Unreadable
+	isKeyedData := !f.Marker && !f.Keyless
+	isDecidedByTxn := f.Outcome == Aborted || f.Outcome == Undecided
+	return isReadable && isKeyedData && !isDecidedByTxn
 }
 
 // An examination is the state of one call of Examine.
@@ -106,28 +115,47 @@ func (r *run) batchAt(offset int64) (record.Batch, error) {
 
 // read fills in what the record's own batch and the transaction index say.
 func (x *examination) read(b record.Batch, offset int64) error {
-	var records record.Reader
-	records.Open(b)
-	for !x.Exists && records.Next() {
-		if records.Offset == offset {
-			x.Exists, x.Timestamp, x.own = true, records.Timestamp, x.reading.entry(&records)
-		}
-	}
-	if !x.Exists && records.Err() != nil && b.BaseOffset() <= offset {
-		x.Exists, x.Unreadable, x.Timestamp = true, true, b.MaxTimestamp()
-	}
-	records.Close()
+	x.findRecord(b, offset)
 	if !x.Exists {
 		return nil
 	}
-	x.ProducerID, x.Marker, x.OldFormat = b.ProducerID(), b.IsControl(), b.Magic() < 2
-	x.Keyless, x.Tombstone = x.own.keyless && !x.Marker, x.own.tombstone && !x.own.keyless && !x.Marker
+	x.ProducerID = b.ProducerID()
+	x.Marker = b.IsControl()
+	x.OldFormat = b.Magic() < 2
+	x.Keyless = !x.Marker && x.own.keyless
+	x.Tombstone = !x.Marker && !x.Keyless && x.own.tombstone // without a key, a null value deletes nothing
 	if horizon, ok := b.DeleteHorizon(); ok {
 		x.DeleteHorizon = horizon
 	}
 	if !b.IsTransactional() {
 		return nil
 	}
+	return x.findOutcome(b, offset)
+}
+
+// findRecord looks for the record in the batch that spans its offset. An earlier cleaning may have removed it.
+func (x *examination) findRecord(b record.Batch, offset int64) {
+	var records record.Reader
+	records.Open(b)
+	defer records.Close()
+	for records.Next() {
+		if records.Offset == offset {
+			x.Exists = true
+			x.Timestamp = records.Timestamp
+			x.own = x.reading.entry(&records)
+			return
+		}
+	}
+	// A cleaning copies a batch that it cannot decode, so each of its offsets counts as a record.
+	if records.Err() != nil && b.BaseOffset() <= offset {
+		x.Exists = true
+		x.Unreadable = true
+		x.Timestamp = b.MaxTimestamp()
+	}
+}
+
+// findOutcome sets the outcome of a record in a transactional batch.
+func (x *examination) findOutcome(b record.Batch, offset int64) error {
 	aborted, undecided, err := x.view.Aborted(offset, offset+1)
 	txns := newTransactions()
 	txns.add(aborted)
@@ -156,7 +184,8 @@ func (x *examination) isOpen(b record.Batch) bool {
 
 // search looks for a record that supersedes x.own. With a timestamp or header strategy, that may be an earlier record.
 func (x *examination) search(budget Budget) error {
-	start, deadline := x.own.offset+1, time.Now().Add(budget.Time)
+	deadline := time.Now().Add(budget.Time)
+	start := x.own.offset + 1
 	if x.reading.strategy != commitlog.CompactByOffset {
 		start = x.view.LogStart
 	}
@@ -167,7 +196,8 @@ func (x *examination) search(budget Budget) error {
 			b := &x.window.batches[i]
 			x.window.each(b, &x.reading, func(entries []entry) bool {
 				if k := slices.IndexFunc(entries, x.losesTo); k >= 0 {
-					x.SupersededBy, x.SupersededByOpen = entries[k].offset, x.isOpen(b.Batch)
+					x.SupersededBy = entries[k].offset
+					x.SupersededByOpen = x.isOpen(b.Batch)
 				}
 				return x.SupersededBy < 0
 			})
@@ -176,7 +206,8 @@ func (x *examination) search(budget Budget) error {
 				return true, nil
 			}
 		}
-		return x.result.MapBytesRead >= budget.Bytes || time.Now().After(deadline), x.ctx.Err()
+		isBudgetSpent := x.result.MapBytesRead >= budget.Bytes || time.Now().After(deadline)
+		return isBudgetSpent, x.ctx.Err()
 	})
 	x.Searched = true
 	if stopped && x.SupersededBy < 0 && next < x.view.End {
