@@ -1,11 +1,13 @@
 package cleaner
 
 import (
+	"fmt"
 	"math"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/compaction"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // A logLayout holds the offsets and segments of a log that determine whether it needs cleaning.
@@ -51,16 +53,44 @@ type assessment struct {
 // noCheckpoint stands for the checkpoint of a log that was never cleaned.
 const noCheckpoint = -1
 
-// assess decides whether a log is due for cleaning (internal/storage/cleaner/doc.go). checkpoint is the offset at which its
-// last cleaning ended.
+// assess decides whether a log is due for cleaning (internal/storage/cleaner/doc.go). checkpoint is the offset at which
+// its last cleaning ended.
 func assess(s *logLayout, checkpoint int64, c *commitlog.Config, now time.Time) (assessment, error) {
 	a := assessment{firstDirty: checkpoint}
 	if checkpoint < s.logStart || checkpoint > s.end {
-		a.firstDirty, a.corrected = s.logStart, checkpoint != noCheckpoint
+		// The log start is always safe, because cleaning a range again only repeats work.
+		a.firstDirty = s.logStart
+		a.corrected = checkpoint != noCheckpoint
 	}
 	if err := a.setLimit(s, c, now); err != nil {
 		return a, err
 	}
+	a.setSizes(s)
+	if invariant.Enabled() {
+		invariant.Assert(a.checkRange(s))
+	}
+	if err := a.setDue(s, c); err != nil {
+		return a, err
+	}
+	isPastMaxLag := !a.overdueAt.IsZero() && a.overdueAt.Before(now)
+	a.overdue = isPastMaxLag && a.cleanableBytes > 0 // the old segment may be held back
+	a.eligible = a.overdue || a.ratio > c.MinCleanableRatio
+	return a, nil
+}
+
+// checkRange checks that a cleaning of the assessed range would cover some offsets, and only stable ones.
+func (a *assessment) checkRange(s *logLayout) error {
+	isValid := a.firstDirty < a.firstUncleanable && a.firstUncleanable <= s.lastStable
+	if a.cleanableBytes > 0 && !isValid {
+		return fmt.Errorf("cleanable offsets are [%d, %d), with the last stable offset %d",
+			a.firstDirty, a.firstUncleanable, s.lastStable)
+	}
+	return nil
+}
+
+// setSizes sets the sizes of the ranges and the dirty ratio. If a round has ended inside a segment, that segment counts
+// as both clean and cleanable.
+func (a *assessment) setSizes(s *logLayout) {
 	for _, seg := range s.segments {
 		if seg.base < a.firstDirty {
 			a.cleanBytes += seg.bytes
@@ -75,22 +105,18 @@ func assess(s *logLayout, checkpoint int64, c *commitlog.Config, now time.Time) 
 	if total := a.cleanBytes + a.cleanableBytes; total > 0 {
 		a.ratio = float64(a.cleanableBytes) / float64(total)
 	}
-	if err := a.setDue(s, c); err != nil {
-		return a, err
-	}
-	a.overdue = a.cleanableBytes > 0 && !a.overdueAt.IsZero() && a.overdueAt.Before(now)
-	a.eligible = a.overdue || a.ratio > c.MinCleanableRatio
-	return a, nil
 }
 
 // setLimit sets the first uncleanable offset: the base offset of the first segment that is active, contains the last
 // stable offset, or is younger than min.compaction.lag.ms.
 func (a *assessment) setLimit(s *logLayout, c *commitlog.Config, now time.Time) error {
-	sealed, active := s.sealed(), s.active()
+	sealed := s.sealed()
+	active := s.active()
 	offset := active.base
 	a.limit = LimitActive
 	if s.lastStable < offset {
-		offset, a.limit = s.lastStable, LimitTransaction
+		offset = s.lastStable
+		a.limit = LimitTransaction
 		if s.lastStable == s.highWatermark {
 			a.limit = LimitHighWatermark
 		}
@@ -100,9 +126,11 @@ func (a *assessment) setLimit(s *logLayout, c *commitlog.Config, now time.Time) 
 		return err
 	}
 	if young < offset {
-		offset, a.limit = young, LimitMinLag
+		offset = young
+		a.limit = LimitMinLag
 	}
 	offset = max(offset, a.firstDirty)
+	// Round down to a base offset, because a cleaning replaces whole segments.
 	a.firstUncleanable = active.base
 	for _, seg := range sealed {
 		if offset < seg.next {
@@ -137,10 +165,10 @@ func firstYoung(sealed []segmentInfo, firstDirty, lagMs int64, now time.Time) (i
 // setDue computes when the oldest dirty segment exceeds max.compaction.lag.ms.
 func (a *assessment) setDue(s *logLayout, c *commitlog.Config) error {
 	lag := max(c.MaxCompactionLagMs, 0)
-	earliest := int64(math.MaxInt64)
 	if lag == math.MaxInt64 {
-		return nil
+		return nil // there is no limit, so no timestamp has to be read from disk
 	}
+	earliest := int64(math.MaxInt64)
 	for _, seg := range s.sealed() {
 		if seg.next <= a.firstDirty {
 			continue
@@ -153,7 +181,7 @@ func (a *assessment) setDue(s *logLayout, c *commitlog.Config) error {
 			earliest = min(earliest, first)
 		}
 	}
-	if earliest < math.MaxInt64-lag {
+	if earliest < math.MaxInt64-lag { // false if there is no timestamp, or if the sum would overflow
 		a.overdueAt = time.UnixMilli(earliest + lag)
 	}
 	return nil
@@ -164,7 +192,12 @@ func (s *logLayout) active() *segmentInfo  { return &s.segments[len(s.segments)-
 
 // plan returns the compaction plan for the assessed range.
 func (a *assessment) plan() compaction.Plan {
-	return compaction.Plan{FirstDirty: a.firstDirty, FirstUncleanable: a.firstUncleanable, CleanedBytes: a.cleanBytes, DirtyBytes: a.cleanableBytes}
+	return compaction.Plan{
+		FirstDirty:       a.firstDirty,
+		FirstUncleanable: a.firstUncleanable,
+		CleanedBytes:     a.cleanBytes,
+		DirtyBytes:       a.cleanableBytes,
+	}
 }
 
 // assessForced is like assess, for a cleaning that an operator requested. If nothing is dirty, it covers the whole log
@@ -182,6 +215,7 @@ func (a *assessment) missingBytes(minRatio float64) int64 {
 	if a.eligible || minRatio >= 1 {
 		return 0
 	}
+	// Solves (cleanable + missing) / (clean + cleanable + missing) = minRatio.
 	missing := (minRatio*float64(a.cleanBytes+a.cleanableBytes) - float64(a.cleanableBytes)) / (1 - minRatio)
 	return int64(missing) + 1
 }

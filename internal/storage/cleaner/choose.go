@@ -50,22 +50,18 @@ type choice struct {
 func (m *Manager) choose(now time.Time) choice {
 	found := choice{at: now, skipped: make(map[Skip]int), corrected: make(map[string]map[topic.Partition]int64)}
 	for l, dir := range m.logs.Compacted() {
-		if !l.Config().Compact || l.Size() == 0 || m.holds.Stops(hold.Compact, l.Partition().Topic) {
+		hasCompactedRecords := l.Config().Compact && l.Size() > 0
+		if !hasCompactedRecords || m.holds.Stops(hold.Compact, l.Partition().Topic) {
 			continue
 		}
-		if l.Config().MinCompactionLagMs > 0 && !l.TrustsClock() { // the clock would decide which records are old enough
+		needsClock := l.Config().MinCompactionLagMs > 0 // to decide which records are old enough
+		if needsClock && !l.TrustsClock() {
 			found.skipped[SkipHeld]++
 			continue
 		}
 		c, skip := m.assessLog(l, dir, now, layoutOf)
 		if c != nil {
-			found.dirtiest = max(found.dirtiest, c.ratio)
-			if c.overdue {
-				found.overdue = max(found.overdue, now.Sub(c.overdueAt))
-			}
-			if c.corrected {
-				found.correct(dir, l.Partition(), c.firstDirty)
-			}
+			found.record(c)
 		}
 		switch {
 		case skip != "":
@@ -77,6 +73,17 @@ func (m *Manager) choose(now time.Time) choice {
 	return found
 }
 
+// record adds an assessed log to the metrics and the corrections, whether or not it is due.
+func (c *choice) record(assessed *candidate) {
+	c.dirtiest = max(c.dirtiest, assessed.ratio)
+	if assessed.overdue {
+		c.overdue = max(c.overdue, c.at.Sub(assessed.overdueAt))
+	}
+	if assessed.corrected {
+		c.correct(assessed.dir, assessed.partition(), assessed.firstDirty)
+	}
+}
+
 func (c *choice) correct(dir string, p topic.Partition, offset int64) {
 	if c.corrected[dir] == nil {
 		c.corrected[dir] = make(map[topic.Partition]int64)
@@ -85,7 +92,9 @@ func (c *choice) correct(dir string, p topic.Partition, offset int64) {
 }
 
 // assessLog assesses one log. The candidate is nil if the log is busy, paused or uncleanable, or if reading it failed.
-func (m *Manager) assessLog(l *commitlog.Log, dir string, now time.Time, layout func(*commitlog.Log) *logLayout) (*candidate, Skip) {
+func (m *Manager) assessLog(
+	l *commitlog.Log, dir string, now time.Time, layout func(*commitlog.Log) *logLayout,
+) (*candidate, Skip) {
 	p := l.Partition()
 	if t, paused := m.states.running(p); t != nil || paused {
 		return nil, SkipBusy
@@ -95,7 +104,8 @@ func (m *Manager) assessLog(l *commitlog.Log, dir string, now time.Time, layout 
 	}
 	c := &candidate{log: l, dir: dir}
 	var err error
-	s, config := layout(l), l.Config()
+	s := layout(l)
+	config := l.Config()
 	if c.assessment, err = assess(s, m.checkpoints.get(dir, p), &config, now); err != nil {
 		m.handleError(p, l, dir, err)
 		return nil, SkipUncleanable
@@ -128,8 +138,10 @@ func confirmedLayoutOf(l *commitlog.Log) *logLayout {
 func layoutWith(l *commitlog.Log, largest func(*segment.Segment) (int64, error)) *logLayout {
 	o := l.Offsets()
 	s := &logLayout{logStart: o.LogStart, lastStable: o.LastStable, highWatermark: o.HighWatermark, end: o.End}
-	if hole, found := l.FirstHole(); found { // a follower gives up the records after it, so they must not replace earlier ones
-		s.lastStable, s.highWatermark = min(s.lastStable, hole), min(s.highWatermark, hole)
+	if hole, found := l.FirstHole(); found {
+		// A follower gives up the records after a hole, so they must not replace earlier ones.
+		s.lastStable = min(s.lastStable, hole)
+		s.highWatermark = min(s.highWatermark, hole)
 	}
 	for _, seg := range o.CleanSegments() {
 		s.segments = append(s.segments, segmentInfo{
@@ -145,7 +157,8 @@ func layoutWith(l *commitlog.Log, largest func(*segment.Segment) (int64, error))
 func (m *Manager) correct(corrected map[string]map[topic.Partition]int64) {
 	for dir, offsets := range corrected {
 		for p, offset := range offsets {
-			m.logger.Debug("cleaner checkpoint is out of range; resetting the first dirty offset to the log start offset", "partition", p, "offset", offset)
+			m.logger.Debug("cleaner checkpoint is out of range; resetting the first dirty offset to the log start offset",
+				"partition", p, "offset", offset)
 		}
 		if err := m.checkpoints.set(dir, offsets); err != nil {
 			m.logs.FailSoon(dir, err)
@@ -165,6 +178,7 @@ func (m *Manager) startNext(ctx context.Context) *cleaning {
 	if found.best == nil {
 		return nil
 	}
+	// Only the chosen log is assessed with confirmed timestamps, because they may read whole segments.
 	best, skip := m.assessLog(found.best.log, found.best.dir, found.at, confirmedLayoutOf)
 	if skip != "" {
 		return nil
@@ -195,7 +209,9 @@ func (m *Manager) handleError(p topic.Partition, l *commitlog.Log, dir string, e
 		m.logger.Error("log cleaning failed with a disk error; taking the log directory offline", "partition", p, "err", err)
 		m.logs.FailSoon(dir, err)
 	default:
-		m.logger.Error("log cleaning failed; the partition is uncleanable until the broker restarts or a forced cleaning succeeds", "partition", p, "err", err)
+		m.logger.Error("log cleaning failed; "+
+			"the partition is uncleanable until the broker restarts or a forced cleaning succeeds",
+			"partition", p, "err", err)
 		m.mu.Lock()
 		m.setUncleanableLocked(dir, p, err)
 		m.mu.Unlock()

@@ -4,10 +4,13 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // BenchmarkChoose measures the assessment of all logs, which every thread runs after each backoff.
 func BenchmarkChoose(b *testing.B) {
+	defer invariant.Suspend()()
 	s := newTestLogs(b)
 	for i := range 200 {
 		l := s.add("/a", partition(fmt.Sprintf("t%d", i)), compacted())

@@ -16,12 +16,16 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	invariant.Enable()
+	goleak.VerifyTestMain(m)
+}
 
 // A testLogs implements Logs with in-memory logs.
 type testLogs struct {
