@@ -71,7 +71,8 @@ func (c *checkpoints) set(dir string, offsets map[topic.Partition]int64) error {
 }
 
 // setWithLimit is set for one log, but stores at most limit, which is where the log's corrupt or lost records begin. An
-// operator may put those back while the broker is stopped, and the tombstones that were kept for them must then be applied.
+// operator may put those back while the broker is stopped, and the tombstones that were kept for them must then be
+// applied.
 func (c *checkpoints) setWithLimit(dir string, p topic.Partition, offset, limit int64) error {
 	d := c.lock(dir)
 	delete(d.limits, p)
@@ -127,7 +128,7 @@ func (c *checkpoints) retain(dir string, keep func(topic.Partition) bool) {
 func (c *checkpoints) carry(p topic.Partition, from, to string) error {
 	offset := c.get(from, p)
 	if offset == noCheckpoint {
-		return c.forget(to, p)
+		return c.forget(to, p) // an entry that is left there would make records count as clean
 	}
 	d := c.lock(from)
 	limit, limited := d.limits[p]
@@ -142,7 +143,8 @@ func (c *checkpoints) carry(p topic.Partition, from, to string) error {
 func (c *checkpoints) dropDir(dir string) {
 	d := c.lock(dir)
 	defer d.mu.Unlock()
-	d.entries, d.offline = nil, true
+	d.entries = nil
+	d.offline = true
 }
 
 // change applies a change to the entries of a directory, and writes the file if they differ afterwards.
@@ -153,7 +155,7 @@ func (c *checkpoints) change(dir string, change func(map[topic.Partition]int64))
 		return nil
 	}
 	entries := c.loadLocked(d, dir)
-	next := maps.Clone(entries)
+	next := maps.Clone(entries) // after a failed write the entries are unchanged, so that a retry writes again
 	change(next)
 	if maps.Equal(entries, next) {
 		return nil
@@ -164,6 +166,7 @@ func (c *checkpoints) change(dir string, change func(map[topic.Partition]int64))
 			stored[p] = limit
 		}
 	}
+	// A crash between the two writes is safe, because the lower offset of the two files counts; see limitToCopy.
 	for _, path := range []string{filepath.Join(dir, checkpoint.CleanerCopy), c.path(dir)} {
 		if err := checkpoint.WriteOffsets(c.fs, path, stored); err != nil {
 			return err
@@ -179,7 +182,8 @@ func (c *checkpoints) loadLocked(d *dirCheckpoint, dir string) map[topic.Partiti
 	}
 	entries, err := checkpoint.ReadOffsets(c.fs, c.path(dir))
 	if err != nil {
-		c.logger.Error("cleaner checkpoint is corrupt; logs whose entry cannot be read are compacted from their start", "file", c.path(dir), "read", len(entries), "err", err)
+		c.logger.Error("cleaner checkpoint is corrupt; logs whose entry cannot be read are compacted from their start",
+			"file", c.path(dir), "read", len(entries), "err", err)
 	}
 	c.limitToCopy(dir, entries)
 	d.entries = entries
@@ -197,7 +201,8 @@ func (c *checkpoints) limitToCopy(dir string, entries map[topic.Partition]int64)
 	}
 	copied, err := checkpoint.ReadOffsets(c.fs, path)
 	if err != nil {
-		c.logger.Error("copy of the cleaner checkpoint is corrupt; logs whose entry cannot be read are compacted from their start", "file", path, "err", err)
+		c.logger.Error("copy of the cleaner checkpoint is corrupt; "+
+			"logs whose entry cannot be read are compacted from their start", "file", path, "err", err)
 	}
 	for p, offset := range entries {
 		if limit, ok := copied[p]; ok {

@@ -35,14 +35,17 @@ func (m *Manager) EraseKey(ctx context.Context, p topic.Partition, key []byte, u
 	if _, found, err := lastValueOf(ctx, l, key); err != nil || !found {
 		return err
 	}
-	if err := m.prepareForced(p, true); err != nil {
+	const roll = true // the tombstone may be in the active segment
+	if err := m.prepareForced(p, roll); err != nil {
 		return err
 	}
 	// Compaction skips a segment with an unstable record, and on a busy partition the rolled one ends with some.
 	if err := awaitStable(ctx, l, l.Offsets().End); err != nil {
 		return err
 	}
-	_, cleanErr := m.CleanNow(ctx, p, false)
+	const rollAgain = false // that would seal records that are not stable yet
+	_, cleanErr := m.CleanNow(ctx, p, rollAgain)
+	// Only this read decides. A cleaning can succeed and keep the value, or fail after it has removed it.
 	offset, found, err := lastValueOf(ctx, l, key)
 	switch {
 	case err != nil || !found:
@@ -52,12 +55,14 @@ func (m *Manager) EraseKey(ctx context.Context, p topic.Partition, key []byte, u
 	case cleanErr != nil:
 		return fmt.Errorf("the value at offset %d remains: %w", offset, cleanErr)
 	}
-	return fmt.Errorf("compaction has kept the value at offset %d, for example for min.compaction.lag.ms; gregor explain %v@%[1]d shows why", offset, p)
+	return fmt.Errorf("compaction has kept the value at offset %d, for example for min.compaction.lag.ms; "+
+		"gregor explain %v@%[1]d shows why", offset, p)
 }
 
 // awaitStable waits until the last stable offset of a log has reached offset.
 func awaitStable(ctx context.Context, l *commitlog.Log, offset int64) error {
-	pause, began := backoff.Exponential(5*time.Millisecond, 250*time.Millisecond), time.Now()
+	pause := backoff.Exponential(5*time.Millisecond, 250*time.Millisecond)
+	began := time.Now()
 	for {
 		o := l.Offsets()
 		expired := time.Since(began) >= stableWaitMax
@@ -75,7 +80,8 @@ func awaitStable(ctx context.Context, l *commitlog.Log, offset int64) error {
 	}
 }
 
-// lastValueOf returns the offset of the last record of a key that is no tombstone. Aborted records count too.
+// lastValueOf returns the offset of the last record of a key that is no tombstone. Aborted records count too. A batch
+// that cannot be read is an error, because it may have a value of the key.
 func lastValueOf(ctx context.Context, l *commitlog.Log, key []byte) (offset int64, found bool, _ error) {
 	o := l.Offsets()
 	for next := o.LogStart; next < o.End; {
@@ -104,13 +110,17 @@ func lastValueOf(ctx context.Context, l *commitlog.Log, key []byte) (offset int6
 				if err != nil {
 					return 0, false, fmt.Errorf("cannot read offset %d: %w", next, err)
 				}
-				if !b.IsControl() && r.Key != nil && r.Value != nil && bytes.Equal(r.Key, key) {
-					offset, found = r.Offset, true
+				// bytes.Equal alone would take a null key for the empty one.
+				hasKey := r.Key != nil && bytes.Equal(r.Key, key)
+				isValue := !b.IsControl() && r.Value != nil
+				if hasKey && isValue {
+					offset = r.Offset
+					found = true
 				}
 			}
 			next = b.NextOffset()
 		}
-		if next <= start {
+		if next <= start { // the loop would never end
 			return 0, false, fmt.Errorf("cannot read offset %d: the log returns an earlier batch", start)
 		}
 	}

@@ -15,10 +15,12 @@ var (
 	ErrUnknownPartition = errors.New("no such log")
 	ErrNotCompacted     = errors.New("topic is not compacted: its cleanup.policy does not include compact")
 	ErrPaused           = errors.New("cleaning is paused: the log is being moved, truncated or deleted")
-	ErrSuspended        = errors.New("compaction is suspended because the cluster metadata has gone back; gregor cluster health shows the remedy")
-	ErrNothingToClean   = errors.New("nothing to clean")
-	ErrClosed           = errors.New("cleaner is closed")
-	ErrAborted          = errors.New("cleaning was aborted: the log is being moved, truncated or deleted, or its cleanup.policy has changed")
+	ErrSuspended        = errors.New("compaction is suspended because the cluster metadata has gone back; " +
+		"gregor cluster health shows the remedy")
+	ErrNothingToClean = errors.New("nothing to clean")
+	ErrClosed         = errors.New("cleaner is closed")
+	ErrAborted        = errors.New("cleaning was aborted: the log is being moved, truncated or deleted, " +
+		"or its cleanup.policy has changed")
 )
 
 // CleanNow cleans a log regardless of its dirty ratio, even if it is marked uncleanable or log.cleaner.enable is false.
@@ -90,16 +92,18 @@ func (m *Manager) cleanRounds(ctx context.Context, cleaner *compaction.Cleaner, 
 		}
 		sum = out
 		if errors.Is(err, context.Canceled) && ctx.Err() == nil {
-			err = ErrAborted
+			err = ErrAborted // the caller has not canceled it, so a pause or a hold has
 		}
 		if err != nil {
 			return sum, fmt.Errorf("%v: %w", p, err)
 		}
 		m.mu.Lock()
 		delete(m.mu.uncleanable[c.dir], p)
-		m.mu.lastOutcome[p], m.mu.lastForced = sum, sum
+		m.mu.lastOutcome[p] = sum
+		m.mu.lastForced = sum
 		m.mu.Unlock()
-		if from = out.EndOffset; from >= goal {
+		from = out.EndOffset // below the goal if the offset map has filled up
+		if from >= goal {
 			return sum, nil
 		}
 	}
@@ -127,6 +131,7 @@ func (m *Manager) startForced(ctx context.Context, p topic.Partition, from int64
 		if m.begin(c) {
 			return c, nil
 		}
+		// Another task or a pause came first, or the log was replaced. The plan may then be stale.
 		c.cancel()
 		if err := ctx.Err(); err != nil {
 			return nil, err
@@ -139,7 +144,8 @@ func (m *Manager) planForced(ctx context.Context, p topic.Partition, from int64)
 	if l == nil {
 		return nil, fmt.Errorf("%v: %w", p, ErrUnknownPartition)
 	}
-	config, checkpoint := l.Config(), m.checkpoints.get(dir, p)
+	config := l.Config()
+	checkpoint := m.checkpoints.get(dir, p)
 	a, err := assessForced(confirmedLayoutOf(l), checkpoint, &config, m.now())
 	if err != nil {
 		return nil, err
@@ -148,11 +154,12 @@ func (m *Manager) planForced(ctx context.Context, p topic.Partition, from int64)
 		return nil, fmt.Errorf("%v: %w: it is held back by the %s", p, ErrNothingToClean, a.limit)
 	}
 	plan := a.plan()
+	// If the whole log is cleaned again, the checkpoint does not show where the previous round has ended.
 	plan.FirstDirty = max(plan.FirstDirty, from)
 	c := m.newCleaning(ctx, l, dir, plan)
 	c.forced = true
 	if checkpoint <= l.Offsets().End {
-		c.cleanTo = max(c.cleanTo, checkpoint)
+		c.cleanTo = max(c.cleanTo, checkpoint) // cleaning a range again must not lower a valid checkpoint
 	}
 	return c, nil
 }

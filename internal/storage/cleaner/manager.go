@@ -148,7 +148,8 @@ func (m *Manager) Reconfigure(c Config) {
 	defer m.changing.Unlock()
 	m.mu.Lock()
 	c.Enabled = m.mu.cfg.Enabled
-	same, running := c == m.mu.cfg, m.mu.pool != nil && !m.mu.closed
+	same := c == m.mu.cfg
+	running := m.mu.pool != nil && !m.mu.closed
 	m.mu.cfg = c
 	m.mu.Unlock()
 	if same {
@@ -199,8 +200,8 @@ func (m *Manager) Truncated(dir string, p topic.Partition, offset int64) error {
 	return m.checkpoints.lower(dir, p, offset)
 }
 
-// CopyState copies the checkpoint entry and the uncleanable mark of a paused log to the directory that the log moves to.
-// The caller then calls Forget for the old directory.
+// CopyState copies the checkpoint entry and the uncleanable mark of a paused log to the directory that the log moves
+// to. The caller then calls Forget for the old directory.
 func (m *Manager) CopyState(p topic.Partition, from, to string) error {
 	m.mu.Lock()
 	if reason, ok := m.mu.uncleanable[from][p]; ok {

@@ -27,6 +27,7 @@ func (m *Manager) Remove(ctx context.Context, l *commitlog.Log, what compaction.
 		return ErrBusy
 	}
 	defer m.states.end(p, t)
+	// The policy is checked after the task has begun, because a later change then aborts the task.
 	if !l.Config().Compact {
 		return ErrNotCompacted
 	}

@@ -43,7 +43,7 @@ func mayExpire(l *commitlog.Log, c *commitlog.Config) bool {
 		return l.Size() > 0
 	}
 	o := l.Offsets()
-	return o.CleanSegments()[0].Next <= o.LogStart
+	return o.CleanSegments()[0].Next <= o.LogStart // without the delete policy, only the log start offset applies
 }
 
 // retain deletes the old segments of a log, unless the log is paused or has a running task.
@@ -56,6 +56,7 @@ func (m *Manager) retain(l *commitlog.Log, dir string, now time.Time) {
 	}
 	var n int
 	var err error
+	// The log may have been deleted or replaced before the task began.
 	if placed, _ := m.logs.Place(p); placed == l {
 		n, err = l.DeleteOldSegments(m.holds.Permit(hold.Expire, p.Topic), now)
 	}

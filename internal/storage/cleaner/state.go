@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -62,12 +63,23 @@ func (s *states) begin(p topic.Partition, t *task) bool {
 
 // end releases the log of task t.
 func (s *states) end(p topic.Partition, t *task) {
+	if invariant.Enabled() {
+		invariant.Assert(s.checkOwner(p, t))
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st := s.known[p]
 	st.task = nil
 	s.dropIdleLocked(p, st)
 	close(t.done)
+}
+
+// checkOwner checks that t has begun on a log and has not ended. A pause waits only for that task.
+func (s *states) checkOwner(p topic.Partition, t *task) error {
+	if owner, _ := s.running(p); owner != t {
+		return fmt.Errorf("a task works on %v without having reserved it", p)
+	}
+	return nil
 }
 
 // isAborted reports whether t was aborted. The log may be about to change, so the task's results must be discarded.
@@ -91,6 +103,7 @@ func (s *states) pause(p topic.Partition) {
 		t.aborted = true
 	}
 	s.mu.Unlock()
+	// The mutex must be free by now, because the task needs it to end.
 	if t != nil {
 		t.cancel()
 		<-t.done

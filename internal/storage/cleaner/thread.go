@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/compaction"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/periodic"
 )
 
@@ -78,7 +79,7 @@ func (m *Manager) run(ctx context.Context, t *thread, c Config) {
 			t.current.Store(nil)
 			if err == nil {
 				t.last.Store(out)
-				wait = 0
+				wait = 0 // more logs may be due, or this one if its offset map has filled up
 			}
 		}
 		timer.Reset(periodic.Delay(wait))
@@ -87,8 +88,15 @@ func (m *Manager) run(ctx context.Context, t *thread, c Config) {
 
 func (m *Manager) options(c Config) compaction.Options {
 	return compaction.Options{
-		Maps: m.maps, MapBytes: c.mapBytes(), LoadFactor: c.LoadFactor, BufferBytes: c.BufferBytes / max(c.Threads, 1),
-		MaxMessageBytes: c.MaxMessageBytes, Throttle: m.throttle, Logger: m.logger, Now: m.now, Random: m.random,
+		MapBytes:        c.mapBytes(),
+		LoadFactor:      c.LoadFactor,
+		BufferBytes:     c.BufferBytes / max(c.Threads, 1),
+		MaxMessageBytes: c.MaxMessageBytes,
+		Maps:            m.maps,
+		Throttle:        m.throttle,
+		Logger:          m.logger,
+		Now:             m.now,
+		Random:          m.random,
 	}
 }
 
@@ -109,8 +117,11 @@ func (m *Manager) newCleaning(ctx context.Context, l *commitlog.Log, dir string,
 	c := &cleaning{log: l, dir: dir, plan: p, cleanTo: p.FirstDirty, started: m.now()}
 	c.ctx, c.cancel = context.WithCancel(ctx)
 	c.plan.Progress = &c.progress
-	// The plan ends at or below the high watermark, so replicas that are in sync after it was made have all that it covers.
-	c.plan.KeepTombstones = len(m.outOfSync(l.Partition())) > 0 || !l.TrustsClock()
+	// The plan ends at or below the high watermark, so replicas that are in sync after it was made have all that it
+	// covers.
+	hasAbsentReplicas := len(m.outOfSync(l.Partition())) > 0
+	// A wrong clock would end delete.retention.ms early.
+	c.plan.KeepTombstones = hasAbsentReplicas || !l.TrustsClock()
 	c.task.cleaning = c
 	return c
 }
@@ -121,6 +132,7 @@ func (m *Manager) begin(c *cleaning) bool {
 	if !m.states.begin(p, &c.task) {
 		return false
 	}
+	// The check follows the reservation, because from then on a deletion or a move has to wait for the task.
 	if l, _ := m.logs.Place(p); l != c.log {
 		m.states.end(p, &c.task)
 		return false
@@ -134,6 +146,9 @@ var errNoProgress = errors.New("log cleaning made no progress")
 // clean runs a cleaning that begin has accepted, and releases its log. A nil error means that it made progress.
 func (m *Manager) clean(cleaner *compaction.Cleaner, c *cleaning) (*Outcome, error) {
 	p := c.log.Partition()
+	if invariant.Enabled() {
+		invariant.Assert(m.states.checkOwner(p, &c.task))
+	}
 	before := c.log.Size()
 	result, err := cleaner.Clean(c.ctx, m.holds.Permit(hold.Compact, p.Topic), c.log, c.plan)
 	if err == nil && result.EndOffset <= c.plan.FirstDirty {
@@ -143,22 +158,27 @@ func (m *Manager) clean(cleaner *compaction.Cleaner, c *cleaning) (*Outcome, err
 		err = m.saveCheckpoint(c, result.EndOffset)
 	}
 	out := newOutcome(c, &result, before, c.log.Size(), m.now(), err)
-	interrupted := func() bool { return err == hold.ErrHeld || m.states.isAborted(&c.task) || c.ctx.Err() != nil }
-	if err != nil && interrupted() {
-		err = context.Canceled
+	if err != nil && m.wasInterrupted(c, err) {
+		err = context.Canceled // the log is not at fault, and must not be marked as uncleanable
 	}
 	m.recordOutcome(p, out, err)
 	m.states.end(p, &c.task)
 	c.cancel()
 	switch {
 	case err == nil:
-		m.logger.Info("log cleaned", "partition", p, "from", out.FirstDirty, "to", out.EndOffset, "before", out.BytesBefore, "after", out.BytesAfter, "ms", out.TookMs)
+		m.logger.Info("log cleaned", "partition", p, "from", out.FirstDirty, "to", out.EndOffset,
+			"before", out.BytesBefore, "after", out.BytesAfter, "ms", out.TookMs)
 	case errors.Is(err, context.Canceled):
 		m.logger.Info("cleaning aborted", "partition", p)
 	default:
 		m.handleError(p, c.log, c.dir, err)
 	}
 	return out, err
+}
+
+// wasInterrupted reports whether a cleaning that has failed with err was stopped by a hold, a pause or its caller.
+func (m *Manager) wasInterrupted(c *cleaning, err error) bool {
+	return err == hold.ErrHeld || m.states.isAborted(&c.task) || c.ctx.Err() != nil
 }
 
 // saveCheckpoint records that the log is clean up to end. It does nothing for an aborted cleaning, because the log may
@@ -170,7 +190,7 @@ func (m *Manager) saveCheckpoint(c *cleaning, end int64) error {
 	end = max(end, c.cleanTo)
 	limit := end
 	if corrupt := c.log.Quarantine(); len(corrupt) > 0 {
-		limit = corrupt[0].Segment
+		limit = corrupt[0].Segment // a cleaning skips the whole segment, and not only its corrupt range
 	}
 	return m.checkpoints.setWithLimit(c.dir, c.log.Partition(), end, limit)
 }
