@@ -152,31 +152,54 @@ func (c *cleaning) report(now time.Time) ProgressReport {
 }
 
 func (m *Manager) explain(l *commitlog.Log, dir string, now time.Time) (*PartitionReport, error) {
-	p, config, s := l.Partition(), l.Config(), layoutOf(l)
+	p := l.Partition()
+	config := l.Config()
+	s := layoutOf(l)
 	a, err := assess(s, m.checkpoints.get(dir, p), &config, now)
 	if err != nil {
 		return nil, err
 	}
 	r := &PartitionReport{
-		Partition: p.Partition, Directory: dir, Compacted: config.Compact, Deleted: config.Delete, State: m.states.name(p),
-		Segments: len(s.segments), Bytes: l.Size(),
-		LogStart: s.logStart, LastStable: s.lastStable, HighWatermark: s.highWatermark, End: s.end,
+		Partition:     p.Partition,
+		Directory:     dir,
+		Compacted:     config.Compact,
+		Deleted:       config.Delete,
+		State:         m.states.name(p),
+		Segments:      len(s.segments),
+		Bytes:         l.Size(),
+		LogStart:      s.logStart,
+		LastStable:    s.lastStable,
+		HighWatermark: s.highWatermark,
+		End:           s.end,
 	}
 	if err := r.explainUndecided(l); err != nil || !config.Compact {
 		return r, err
 	}
-	r.CleanBytes, r.CleanableBytes, r.HeldBytes = a.cleanBytes, a.cleanableBytes, a.heldBytes
-	r.DirtyRatio, r.MinDirtyRatio, r.MissingBytes = a.ratio, config.MinCleanableRatio, a.missingBytes(config.MinCleanableRatio)
-	r.FirstDirty, r.FirstUncleanable, r.Limit = a.firstDirty, a.firstUncleanable, a.limit
-	r.Due, r.Skip, r.OutOfSync = a.eligible, a.skip(s), m.outOfSync(p)
-	if !a.overdueAt.IsZero() {
-		r.OverdueAt = &a.overdueAt
-	}
+	r.explainAssessment(s, &a, config.MinCleanableRatio)
+	r.OutOfSync = m.outOfSync(p)
 	if err := r.explainLimit(l, s, &a, &config); err != nil {
 		return nil, err
 	}
 	m.explainState(r, p, dir, now)
 	return r, nil
+}
+
+// explainAssessment adds the ranges of the log, and whether it is due.
+func (r *PartitionReport) explainAssessment(s *logLayout, a *assessment, minRatio float64) {
+	r.CleanBytes = a.cleanBytes
+	r.CleanableBytes = a.cleanableBytes
+	r.HeldBytes = a.heldBytes
+	r.DirtyRatio = a.ratio
+	r.MinDirtyRatio = minRatio
+	r.MissingBytes = a.missingBytes(minRatio)
+	r.FirstDirty = a.firstDirty
+	r.FirstUncleanable = a.firstUncleanable
+	r.Limit = a.limit
+	r.Due = a.eligible
+	r.Skip = a.skip(s)
+	if !a.overdueAt.IsZero() {
+		r.OverdueAt = &a.overdueAt
+	}
 }
 
 func (r *PartitionReport) explainUndecided(l *commitlog.Log) error {
@@ -190,7 +213,8 @@ func (r *PartitionReport) explainUndecided(l *commitlog.Log) error {
 // explainState adds the log's task state, uncleanable reason and last outcome to r.
 func (m *Manager) explainState(r *PartitionReport, p topic.Partition, dir string, now time.Time) {
 	if t, paused := m.states.running(p); t != nil || paused {
-		r.Due, r.Skip = false, SkipBusy
+		r.Due = false
+		r.Skip = SkipBusy
 		if t != nil && t.cleaning != nil {
 			progress := t.cleaning.report(now)
 			r.Progress = &progress
@@ -199,7 +223,9 @@ func (m *Manager) explainState(r *PartitionReport, p topic.Partition, dir string
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if reason := m.mu.uncleanable[dir][p]; reason != nil {
-		r.Due, r.Skip, r.Uncleanable = false, SkipUncleanable, reason.Error()
+		r.Due = false
+		r.Skip = SkipUncleanable
+		r.Uncleanable = reason.Error()
 	}
 	r.Last = m.mu.lastOutcome[p]
 }

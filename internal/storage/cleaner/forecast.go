@@ -9,8 +9,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
-// Interval returns how often an idle cleaner checks the compacted logs, for compaction and for retention. It is 0 if the
-// cleaner is disabled.
+// Interval returns how often an idle cleaner checks the compacted logs, for compaction and for retention. It is 0 if
+// the cleaner is disabled.
 func (m *Manager) Interval() time.Duration {
 	if c := m.config(); c.threads() > 0 {
 		return c.backoff()
@@ -49,7 +49,10 @@ func (m *Manager) Forecast(p topic.Partition, offset int64, notBefore, now time.
 	return forecast(layoutOf(l), m.checkpoints.get(dir, p), l.Config(), offset, notBefore, now)
 }
 
-func forecast(s *logLayout, checkpoint int64, c commitlog.Config, offset int64, notBefore, now time.Time) (f Forecast, err error) {
+// forecast applies assess to future times, so that it cannot disagree with the cleaner.
+func forecast(
+	s *logLayout, checkpoint int64, c commitlog.Config, offset int64, notBefore, now time.Time,
+) (f Forecast, err error) {
 	at := func(t time.Time) assessment {
 		a, failure := assess(s, checkpoint, &c, t)
 		err = cmp.Or(err, failure)
@@ -75,16 +78,20 @@ func forecast(s *logLayout, checkpoint int64, c commitlog.Config, offset int64, 
 		return f, err
 	}
 	if covers(first) && !first.Before(notBefore) {
-		f.Earliest, f.Latest, f.Overdue = first, first, at(first).ratio <= c.MinCleanableRatio
+		f.Earliest = first
+		f.Latest = first
+		f.Overdue = at(first).ratio <= c.MinCleanableRatio
 		return f, err
 	}
 
 	// An earlier cleaning comes first. Only max.compaction.lag.ms can guarantee another one, and only for a segment that
 	// is still dirty when it is not too early any more.
-	if f.Earliest = f.Cleanable; notBefore.After(f.Earliest) {
+	f.Earliest = f.Cleanable
+	if notBefore.After(f.Earliest) {
 		f.Earliest = notBefore
 	}
-	checkpoint, c.MinCleanableRatio = at(f.Earliest.Add(-time.Millisecond)).firstUncleanable, 1
+	checkpoint = at(f.Earliest.Add(-time.Millisecond)).firstUncleanable
+	c.MinCleanableRatio = 1 // no dirty ratio exceeds it
 	f.Latest, f.Overdue = commitlog.FirstTime(f.Earliest, func(t time.Time) bool { return due(t) && covers(t) })
 	return f, err
 }

@@ -56,12 +56,22 @@ func (r *Removed) add(o Removed) {
 func newOutcome(c *cleaning, r *compaction.Result, before, after int64, ended time.Time, err error) *Outcome {
 	took := ended.Sub(c.started)
 	out := &Outcome{
-		Partition: c.log.Partition().String(), Started: c.started, TookMs: took.Milliseconds(), Rounds: 1, Forced: c.forced,
-		FirstDirty: c.plan.FirstDirty, EndOffset: r.EndOffset, BytesBefore: before, BytesAfter: after,
-		BytesRead: r.MapBytesRead + r.BytesRead, BytesWritten: r.BytesWritten,
-		RecordsRead: r.RecordsRead, RecordsKept: r.RecordsWritten,
-		MapKeys: r.MapEntries, Damaged: r.Damaged,
-		Removed: Removed{r.Superseded, r.Tombstones, r.Aborted, r.Keyless, r.Markers},
+		Partition:    c.log.Partition().String(),
+		Started:      c.started,
+		TookMs:       took.Milliseconds(),
+		Rounds:       1,
+		Forced:       c.forced,
+		FirstDirty:   c.plan.FirstDirty,
+		EndOffset:    r.EndOffset,
+		BytesBefore:  before,
+		BytesAfter:   after,
+		BytesRead:    r.MapBytesRead + r.BytesRead,
+		BytesWritten: r.BytesWritten,
+		RecordsRead:  r.RecordsRead,
+		RecordsKept:  r.RecordsWritten,
+		MapKeys:      r.MapEntries,
+		Damaged:      r.Damaged,
+		Removed:      Removed{r.Superseded, r.Tombstones, r.Aborted, r.Keyless, r.Markers},
 	}
 	if r.MapSlots > 0 {
 		out.MapUtilization = float64(r.MapEntries) / float64(r.MapSlots)
@@ -77,21 +87,24 @@ func newOutcome(c *cleaning, r *compaction.Result, before, after int64, ended ti
 
 // then returns the combined outcome of o and the round that followed it.
 func (o Outcome) then(next *Outcome) *Outcome {
-	took := float64(o.TookMs)*o.Rate + float64(next.TookMs)*next.Rate
+	weightedRates := float64(o.TookMs)*o.Rate + float64(next.TookMs)*next.Rate
 	o.TookMs += next.TookMs
 	if o.TookMs > 0 {
-		o.Rate = took / float64(o.TookMs)
+		o.Rate = weightedRates / float64(o.TookMs)
 	}
 	o.Rounds += next.Rounds
-	o.Error, o.EndOffset, o.BytesAfter = next.Error, next.EndOffset, next.BytesAfter
+	o.Error = next.Error
+	o.EndOffset = next.EndOffset
+	o.BytesAfter = next.BytesAfter
 	o.BytesRead += next.BytesRead
 	o.BytesWritten += next.BytesWritten
 	o.RecordsRead += next.RecordsRead
-	o.RecordsKept = next.RecordsKept
 	o.MapKeys += next.MapKeys
 	o.MapUtilization = max(o.MapUtilization, next.MapUtilization)
-	o.Damaged = next.Damaged
 	o.Removed.add(next.Removed)
+	// Each round starts at the first segment, so a sum would count the same records and segments again.
+	o.RecordsKept = next.RecordsKept
+	o.Damaged = next.Damaged
 	return &o
 }
 

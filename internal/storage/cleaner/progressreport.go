@@ -25,14 +25,22 @@ type ProgressReport struct {
 // offset map fills up, because the round then ends early.
 func reportProgress(p *compaction.Progress, plan *compaction.Plan, elapsed time.Duration) ProgressReport {
 	r := ProgressReport{
-		Phase: "map", MapBytes: p.MapBytes.Load(), MapTotal: plan.DirtyBytes,
-		ReadBytes: p.ReadBytes.Load(), ReadTotal: plan.CleanedBytes + plan.DirtyBytes,
-		WrittenBytes: p.WrittenBytes.Load(), Records: p.Records.Load(), ElapsedMs: elapsed.Milliseconds(), RemainingMs: -1,
+		Phase:        "map",
+		MapBytes:     p.MapBytes.Load(),
+		MapTotal:     plan.DirtyBytes,
+		ReadBytes:    p.ReadBytes.Load(),
+		ReadTotal:    plan.CleanedBytes + plan.DirtyBytes,
+		WrittenBytes: p.WrittenBytes.Load(),
+		Records:      p.Records.Load(),
+		ElapsedMs:    elapsed.Milliseconds(),
+		RemainingMs:  -1,
 	}
 	if r.ReadBytes > 0 {
-		r.Phase, r.MapTotal = "rewrite", r.MapBytes
+		r.Phase = "rewrite"
+		r.MapTotal = r.MapBytes // the map is complete, even if it has filled up early
 	}
-	done, total := r.MapBytes+r.ReadBytes, r.MapTotal+r.ReadTotal
+	done := r.MapBytes + r.ReadBytes
+	total := r.MapTotal + r.ReadTotal
 	if elapsed > 0 && done > 0 {
 		r.BytesPerSecond = float64(done) / elapsed.Seconds()
 		r.RemainingMs = int64(float64(max(total-done, 0)) / r.BytesPerSecond * 1000)

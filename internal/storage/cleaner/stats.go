@@ -38,8 +38,13 @@ func (m *Manager) Stats() Stats {
 	now := m.now()
 	m.mu.Lock()
 	s := Stats{
-		Totals: m.mu.totals, MaxDirtyRatio: m.mu.lastChoice.dirtiest, MaxCompactionDelay: m.mu.lastChoice.overdue,
-		Skipped: m.mu.lastChoice.skipped, SinceLastChoice: -1, Uncleanable: make(map[string]int), UncleanableBytes: make(map[string]int64),
+		MaxDirtyRatio:      m.mu.lastChoice.dirtiest,
+		MaxCompactionDelay: m.mu.lastChoice.overdue,
+		Skipped:            m.mu.lastChoice.skipped,
+		SinceLastChoice:    -1,
+		Uncleanable:        make(map[string]int),
+		UncleanableBytes:   make(map[string]int64),
+		Totals:             m.mu.totals,
 	}
 	if best := m.mu.lastChoice.best; best != nil {
 		s.Next = &NextReport{best.partition().String(), best.ratio, best.overdue}
@@ -50,7 +55,8 @@ func (m *Manager) Stats() Stats {
 	for dir, partitions := range m.mu.uncleanable {
 		s.Uncleanable[dir] = len(partitions)
 	}
-	pool, last := m.mu.pool, []*Outcome{m.mu.lastForced}
+	pool := m.mu.pool
+	last := []*Outcome{m.mu.lastForced}
 	m.mu.Unlock()
 	if pool != nil {
 		s.addThreads(pool, now)
@@ -67,7 +73,8 @@ func (s *Stats) addThreads(p *pool, now time.Time) {
 	for _, t := range p.threads {
 		stats := ThreadStats{Alive: t.alive.Load()}
 		if c := t.current.Load(); c != nil {
-			stats.Partition, stats.Progress = c.log.Partition().String(), c.report(now)
+			stats.Partition = c.log.Partition().String()
+			stats.Progress = c.report(now)
 		}
 		if !stats.Alive {
 			s.DeadThreads++
