@@ -15,9 +15,9 @@ import (
 // one while the marker of the previous one is on its way.
 const guardsPerProducer = 2
 
-// Admit returns an error that matches ErrNoMemory or ErrUnknownRetry if a leader must not append the valid batch b, whose
-// producer has sent it to the log of s. A producer with known batches is always admitted. by is zero for the broker's own writes, which need
-// no room. The caller must hold the lock of s.
+// Admit returns an error that matches ErrNoMemory or ErrUnknownRetry if a leader must not append the valid batch b,
+// whose producer has sent it to the log of s. A producer with known batches is always admitted. by is zero for the
+// broker's own writes, which need no room. The caller must hold the lock of s.
 func (p *Pool) Admit(s *State, b record.Batch, by statebudget.Creator, now func() time.Time) error {
 	if p == nil {
 		return nil
@@ -57,7 +57,11 @@ func (p *Pool) checkRoom(id, bytes int64, by statebudget.Creator) error {
 	}
 	err := p.account.Admit(bytes, by)
 	limit := p.account.Limit()
-	if err == nil || p.active.has(id) && p.account.Used() < limit+limit/4 {
+	if err == nil {
+		return nil
+	}
+	// A producer that is already writing to this broker may use a quarter more for further partitions.
+	if p.active.has(id) && p.account.Used() < limit+limit/4 {
 		return nil
 	}
 	p.account.Warn(p.logger, err, by)
@@ -71,7 +75,8 @@ func (p *Pool) conclude(s *State, from record.Producer, err error, nowMs int64) 
 
 // NoteBatch records that a log has applied a batch, as the leader or as a follower.
 func (p *Pool) NoteBatch(b record.Batch) {
-	isFurther := b.BaseSequence() > 0 || b.ProducerEpoch() > 0 && !b.IsControl() // a transaction can start a new epoch
+	hasLaterEpoch := b.ProducerEpoch() > 0 && !b.IsControl() // a transaction can start a new epoch
+	isFurther := b.BaseSequence() > 0 || hasLaterEpoch
 	if p != nil && isFurther {
 		p.active.add(b.ProducerID())
 	}
@@ -99,7 +104,8 @@ const (
 )
 
 // refusals remembers the batches that were refused lately. An unknown producer may begin with any sequence, so its next
-// batch could otherwise get the room that has just become free. All retries of the refused one would then be out of order.
+// batch could otherwise get the room that has just become free. All retries of the refused one would then be out of
+// order.
 type refusals struct {
 	untilMs atomic.Int64 // when the last one ends
 
@@ -133,7 +139,8 @@ func (r *refusals) order(key refusalKey, sequence int32, err error, nowMs int64)
 	overtakes := found && sequence > earlier.sequence
 	mayOvertake := !found && sequence > 0 && nowMs < r.overflowMs
 	if err == nil && (overtakes || mayOvertake) {
-		err = fmt.Errorf("%w: an earlier batch of producer %d may have been rejected, and must be retried first", ErrNoMemory, key.producer)
+		err = fmt.Errorf("%w: an earlier batch of producer %d may have been rejected, and must be retried first",
+			ErrNoMemory, key.producer)
 	}
 	switch {
 	case err == nil:
@@ -147,7 +154,7 @@ func (r *refusals) order(key refusalKey, sequence int32, err error, nowMs int64)
 		}
 		r.lowest[key] = refusal{sequence, nowMs + refusalWaitMs}
 	default:
-		r.overflowMs = nowMs + refusalWaitMs
+		r.overflowMs = nowMs + refusalWaitMs // the map is full, so any unlisted producer may be the refused one
 	}
 	r.untilMs.Store(nowMs + refusalWaitMs)
 	return err

@@ -37,8 +37,8 @@ func (p *entry) lastWrite() int64 {
 	return max(p.lastTimestamp, p.arrivedMs())
 }
 
-// lastSeen returns the time in ms at which the producer may last have written. Unlike lastWrite, it is not extended by a
-// timestamp in the future.
+// lastSeen returns the time in ms at which the producer may last have written. Unlike lastWrite, it is not extended by
+// a timestamp in the future.
 func (p *entry) lastSeen() int64 {
 	if p.arrivedSec == 0 {
 		return p.lastTimestamp
@@ -90,7 +90,8 @@ func (s *State) EstimateArrivals(segments []*segment.Segment, logCreatedMs func(
 		if p.count == 0 { // only a marker is known, whose timestamp is from a broker
 			continue
 		}
-		i := max(0, segment.Floor(segments, p.lastOffset())) // a batch that has left the disk is older than all segments
+		// A batch that has left the disk is older than all segments.
+		i := max(0, segment.Floor(segments, p.lastOffset()))
 		var hasWrongTimestamp bool
 		switch {
 		case p.lastOffset() >= ranks.latestFrom:
@@ -146,8 +147,8 @@ func lacksOffset(s *segment.Segment, offset int64) bool {
 	return err == nil && (!found || at.BaseOffset > offset)
 }
 
-// A ranking has the lowest last offset of the latestProducers and of the last estimatesMax producers. Each is 0 if there
-// are no more than those.
+// A ranking has the lowest last offset of the latestProducers and of the last estimatesMax producers. Each is 0 if
+// there are no more than those.
 type ranking struct{ latestFrom, estimatesFrom int64 }
 
 // rank takes linear time and constant memory.
@@ -176,8 +177,8 @@ func (s *State) rank() (r ranking) {
 	return r
 }
 
-// doubtAbout returns the flag for an estimate of the arrival of p. It is trusted for one of the latestProducers that has
-// written before, because such a producer is probably still running.
+// doubtAbout returns the flag for an estimate of the arrival of p. It is trusted for one of the latestProducers that
+// has written before, because such a producer is probably still running.
 func (r ranking) doubtAbout(p *entry) entryFlags {
 	if p.lastOffset() >= r.latestFrom && p.batch(0).firstSequence() > 0 {
 		return 0

@@ -50,6 +50,7 @@ func (b *Budget) enforce(s *State) {
 	if s.HasGrown() {
 		b.expire(s)
 	}
+	// A survey reads all producers, so it must not run for each batch.
 	isChecked := s.entryBytes >= b.checkedAtBytes && s.entryBytes < b.checkedAtBytes+growthMin
 	if isChecked || b.Pool == nil {
 		return
@@ -57,14 +58,24 @@ func (b *Budget) enforce(s *State) {
 	if b.ForLog {
 		b.count(s)
 		b.Pool.makeRoom(b.NowMs, building{b, s})
-	} else if limit := b.Pool.account.Ceiling(); s.Bytes() > limit {
-		own, target := []Holder{building{b, s}}, limit-limit/stepDivisor
-		surveyOf(own, b.NowMs).trim(s.Bytes() - target)
-		if s.Bytes() > limit {
-			surveyOf(own, b.NowMs).evict(s.Bytes()-target, 0)
-		}
+	} else {
+		b.shrinkTo(s, b.Pool.account.Ceiling())
 	}
 	b.checkedAtBytes = s.entryBytes
+}
+
+// shrinkTo keeps a state that does not count in the Pool within limit bytes. Older batches give way before producers
+// do, because they can be looked up in the log.
+func (b *Budget) shrinkTo(s *State, limit int64) {
+	if s.Bytes() <= limit {
+		return
+	}
+	own := []Holder{building{b, s}}
+	target := limit - limit/stepDivisor
+	surveyOf(own, b.NowMs).trim(s.Bytes() - target)
+	if s.Bytes() > limit {
+		surveyOf(own, b.NowMs).evict(s.Bytes()-target, youngestClass)
+	}
 }
 
 // count updates the Pool. The memory of Previous is counted already, and will be free when the new state is complete.
@@ -87,7 +98,10 @@ func (b *Budget) expire(s *State) {
 	case b.Cutoff != NoCutoff:
 		cutoff := b.cutoffOf(s)
 		ranks := s.rank()
-		s.drop(func(p *entry) bool { return p.lastOffset() < ranks.estimatesFrom && b.best(p).lastWrite() <= cutoff })
+		s.drop(func(p *entry) bool {
+			mayGetEstimate := p.lastOffset() >= ranks.estimatesFrom
+			return !mayGetEstimate && b.best(p).lastWrite() <= cutoff
+		})
 	}
 	s.expiredAtBytes = s.entryBytes
 }

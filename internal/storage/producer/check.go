@@ -16,22 +16,21 @@ func (s *State) CheckAgainst(segments []*segment.Segment, logStart int64) error 
 			return err
 		}
 	}
-	var bytes int64
 	for id, p := range s.producers {
-		bytes += p.bytes()
 		if err := p.check(replayed.producers[id], first, logStart); err != nil {
 			return err
 		}
 	}
-	if bytes != s.entryBytes {
-		return fmt.Errorf("producer state counts %d bytes, but has %d", s.entryBytes, bytes)
+	if err := s.checkBytes(); err != nil {
+		return err
 	}
 	for _, p := range replayed.open {
 		if p.lastOffset() < logStart {
 			continue // s may have forgotten it when its records were deleted
 		}
 		if q := s.producers[p.id]; q == nil || !q.inTxn() {
-			return fmt.Errorf("producer state lacks the transaction of producer %d that is open since offset %d", p.id, p.txn().Offset)
+			return fmt.Errorf("producer state lacks the transaction of producer %d that is open since offset %d",
+				p.id, p.txn().Offset)
 		}
 	}
 	return nil
@@ -51,10 +50,61 @@ func (p *entry) check(r *entry, first, logStart int64) error {
 	got := r.batch(0)
 	got.Timestamp = last.Timestamp
 	if got != last || r.epoch != p.epoch {
-		return fmt.Errorf("producer %d epoch %d has the last batch %+v, but the log has epoch %d and %+v", p.id, p.epoch, last, r.epoch, got)
+		return fmt.Errorf("producer %d epoch %d has the last batch %+v, but the log has epoch %d and %+v",
+			p.id, p.epoch, last, r.epoch, got)
 	}
-	if p.txn().Offset == r.txn().Offset || p.inTxn() && min(p.txn().Offset, r.txn().Offset) < logStart {
+	hasSameTxn := p.txn().Offset == r.txn().Offset
+	mayLackTxnStart := p.inTxn() && min(p.txn().Offset, r.txn().Offset) < logStart
+	if hasSameTxn || mayLackTxnStart {
 		return nil
 	}
-	return fmt.Errorf("producer %d has a transaction open since offset %d, but the log says offset %d", p.id, p.txn().Offset, r.txn().Offset)
+	return fmt.Errorf("producer %d has a transaction open since offset %d, but the log says offset %d",
+		p.id, p.txn().Offset, r.txn().Offset)
+}
+
+// checkBytes checks the running total by which the Pool limits the memory.
+func (s *State) checkBytes() error {
+	var bytes int64
+	for _, p := range s.producers {
+		bytes += p.bytes()
+	}
+	if bytes != s.entryBytes {
+		return fmt.Errorf("producer state counts %d bytes, but has %d", s.entryBytes, bytes)
+	}
+	return nil
+}
+
+// checkGuardCount checks the running total of the guards, which count towards the memory too.
+func (s *State) checkGuardCount() error {
+	var count int64
+	for _, guards := range s.guards {
+		count += int64(len(guards))
+	}
+	if count != s.guardCount {
+		return fmt.Errorf("producer state counts %d guards, but has %d", s.guardCount, count)
+	}
+	return nil
+}
+
+// checkOpenKept checks that no producer with an open transaction was forgotten. Its marker would end nothing, and the
+// last stable offset would never advance.
+func (s *State) checkOpenKept() error {
+	for _, p := range s.open {
+		if p.inTxn() && s.producers[p.id] != p {
+			return fmt.Errorf("producer %d was forgotten during its transaction from offset %d", p.id, p.txn().Offset)
+		}
+	}
+	return nil
+}
+
+// checkCount checks that the count of p matches the batches that it stores.
+func (p *entry) checkCount() error {
+	var older int
+	if p.more != nil {
+		older = len(p.more.older)
+	}
+	if p.count > batchesKept || older != max(int(p.count)-1, 0) {
+		return fmt.Errorf("producer %d counts %d batches, and stores %d before the newest", p.id, p.count, older)
+	}
+	return nil
 }

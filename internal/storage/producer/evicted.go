@@ -60,7 +60,8 @@ func (e *evictedSet) merge(other *evictedSet) *evictedSet {
 
 func (e *evictedSet) isOver(nowMs int64) bool { return e == nil || nowMs >= e.untilMs }
 
-// checkEvicted returns an error if b, whose producer has no known batch, may be a retry of a batch that s has forgotten.
+// checkEvicted returns an error if b, whose producer has no known batch, may be a retry of a batch that s has
+// forgotten.
 func (s *State) checkEvicted(b record.Batch, nowMs int64) error {
 	e := s.evicted
 	if e.isOver(nowMs) || b.BaseTimestamp() > e.timestamp { // LogAppendTime replaces only the maximum timestamp
@@ -71,5 +72,6 @@ func (s *State) checkEvicted(b record.Batch, nowMs int64) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%w: the broker had to forget recent producers such as %d; raise its memory limit", ErrUnknownRetry, b.ProducerID())
+	return fmt.Errorf("%w: the broker had to forget recent producers such as %d; raise its memory limit",
+		ErrUnknownRetry, b.ProducerID())
 }

@@ -18,6 +18,8 @@ const idleMs = int64(IdleTime / time.Millisecond)
 type ageClass int
 
 const (
+	// youngestClass has the producers that give way last.
+	youngestClass = ageClass(0)
 	// firstIdleClass follows one class for each second in which a producer is not idle.
 	firstIdleClass = ageClass(idleMs / 1000)
 	// classBits is the precision of the idle classes: each doubling of the age has 1<<classBits of them.
@@ -45,7 +47,7 @@ func (s *State) classifier(nowMs int64) func(*entry) ageClass {
 	ranks := s.rank()
 	return func(p *entry) ageClass {
 		if p.lastOffset() >= ranks.latestFrom {
-			return 0
+			return youngestClass
 		}
 		return classOf(s.budget.best(p).idleSince(), nowMs)
 	}
@@ -94,7 +96,8 @@ func surveyOf(holders []Holder, nowMs int64) *survey {
 		}
 		for _, guards := range s.guards {
 			for _, g := range guards {
-				if c := classOf(g.sinceMs, nowMs); c >= firstIdleClass { // a recent guard may belong to a running request
+				// A recent guard may belong to a running request.
+				if c := classOf(g.sinceMs, nowMs); c >= firstIdleClass {
 					v.bytes[c] += guardBytes
 				}
 			}
@@ -114,10 +117,12 @@ func (v *survey) idleBytes() (bytes int64) {
 // evict frees about the given bytes, from the oldest class down to youngest. It takes them out of the survey, and
 // returns how many of the evicted producers were not idle.
 func (v *survey) evict(bytes int64, youngest ageClass) (recent int) {
-	last, part := ageClasses, 1.0
+	last := ageClasses
+	part := 1.0
 	for c := ageClasses - 1; c >= youngest && bytes > 0; c-- {
 		if taken := min(bytes, v.bytes[c]); taken > 0 {
-			last, part = c, float64(taken)/float64(v.bytes[c])
+			last = c
+			part = float64(taken) / float64(v.bytes[c])
 			bytes -= taken
 			v.bytes[c] -= taken
 			v.total -= taken
@@ -146,13 +151,17 @@ func (s *State) evict(last ageClass, part float64, nowMs int64) (recent int) {
 	}
 	s.drop(func(p *entry) bool {
 		c := class(p)
-		if c < last || c == last && p.lastOffset() > upTo {
+		isInKeptPart := c == last && p.lastOffset() > upTo
+		if c < last || isInKeptPart {
 			return false
 		}
 		if c < firstIdleClass {
 			recent++
 		}
-		if seen := min(s.budget.best(p).lastSeen(), nowMs); p.count > 0 && seen > nowMs-idleMs {
+		// The class does not decide this, because it may come from an old timestamp of a batch that has just arrived.
+		seen := min(s.budget.best(p).lastSeen(), nowMs)
+		mayRetry := p.count > 0 && seen > nowMs-idleMs
+		if mayRetry {
 			s.evicted = s.evicted.add(p, seen+idleMs)
 		}
 		return true

@@ -1,6 +1,10 @@
 package producer
 
-import "maps"
+import (
+	"maps"
+
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
+)
 
 // growthMin is the least growth in bytes after which a state is searched for expired producers again.
 const growthMin = 64 << 10
@@ -26,8 +30,8 @@ func (s *State) Expire(cutoff int64) (count int) {
 	return count
 }
 
-// HasGrown reports whether the state has grown by a quarter since producers last expired. A caller that lets them expire
-// only then needs constant time for each producer.
+// HasGrown reports whether the state has grown by a quarter since producers last expired. A caller that lets them
+// expire only then needs constant time for each producer.
 func (s *State) HasGrown() bool {
 	return s.entryBytes > s.expiredAtBytes+s.expiredAtBytes/4+growthMin
 }
@@ -50,11 +54,18 @@ func (s *State) drop(match func(*entry) bool) (count int) {
 	s.expiredAtBytes = min(s.expiredAtBytes, s.entryBytes)
 	s.freeSlots += count
 	if s.freeSlots > len(s.producers)/4 {
-		s.producers, s.freeSlots = shrink(s.producers), 0
+		s.producers = shrink(s.producers)
+		s.freeSlots = 0
+	}
+	if invariant.Enabled() {
+		invariant.Assert(s.checkOpenKept())
+		invariant.Assert(s.checkBytes())
 	}
 	return count
 }
 
+// eachDroppable visits the producers that may be forgotten. One whose marker is lost must stay, because its transaction
+// may be reopened.
 func (s *State) eachDroppable(visit func(*entry)) {
 	lostMarker := map[int64]bool{}
 	for _, t := range s.unresolved {

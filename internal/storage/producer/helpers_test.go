@@ -6,7 +6,13 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
+
+func TestMain(m *testing.M) {
+	invariant.Enable()
+	m.Run()
+}
 
 var testTime = time.UnixMilli(1_700_000_000_000)
 

@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	// leaderPart is the part of the producers' memory up to which a leader admits new ones, and is the limit of the account.
-	// The rest is for what a broker cannot refuse: the producers of other leaders, markers, and further batches.
+	// leaderPart is the part of the producers' memory up to which a leader admits new ones, and is the limit of the
+	// account. The rest is for what a broker cannot refuse: the producers of other leaders, markers, and further
+	// batches.
 	leaderPart = 2.0 / 3
 
 	// stepDivisor sets the part of the limit that an eviction frees beyond the need, and by which the state must grow
@@ -140,7 +141,7 @@ func (p *Pool) makeRoom(nowMs int64, own Holder) bool {
 		return false
 	}
 	defer p.surveys.Unlock()
-	return isDue() && p.surveyLocked(nowMs, own)
+	return isDue() && p.surveyLocked(nowMs, own) // another survey may have ended in the meantime
 }
 
 // Maintain tells the account how much is idle, and follows a limit that has fallen. It is for a periodic task.
@@ -171,7 +172,8 @@ func (p *Pool) surveyLocked(nowMs int64, own Holder) (freed bool) {
 		v.evict(excess+p.account.Limit()/stepDivisor, firstIdleClass)
 	}
 	// Older batches must not take the room that active producers have for further partitions.
-	limit, ceiling := p.account.Limit(), p.account.Ceiling()
+	limit := p.account.Limit()
+	ceiling := p.account.Ceiling()
 	if above := p.account.Used() - limit; above > limit/8 && v.trim(above-limit/stepDivisor) {
 		v = surveyOf(holders, nowMs)
 	}
@@ -179,8 +181,10 @@ func (p *Pool) surveyLocked(nowMs int64, own Holder) (freed bool) {
 	if used := p.account.Used(); v.leastAfterTrim(used) > ceiling {
 		// The logs that were surveyed give up only their share, because a busy one may have older producers.
 		share := min(float64(v.total)/float64(used), 1)
-		if v.evict(int64(share*float64(used-target)), 0) > 0 && p.mayWarn(nowMs) {
-			p.logger.Warn("evicting producer IDs that are not idle; as the leader, this broker will reject their retries; "+
+		recent := v.evict(int64(share*float64(used-target)), youngestClass)
+		if recent > 0 && p.mayWarn(nowMs) {
+			p.logger.Warn("evicting producer IDs that are not idle; "+
+				"as the leader, this broker will reject their retries; "+
 				"raise its memory limit, in a cluster to that of the other brokers", "limit", human.Bytes(ceiling))
 		}
 	}

@@ -1,7 +1,9 @@
 package producer
 
-// A leader admits a producer by the size of its first batch, but the entry then grows. Trimming returns it to that size,
-// so that growth never evicts an admitted producer. The dropped batches are still in the log.
+import "github.com/gregor-kafka/gregor/internal/support/invariant"
+
+// A leader admits a producer by the size of its first batch, but the entry then grows. Trimming returns it to that
+// size, so that growth never evicts an admitted producer. The dropped batches are still in the log.
 
 // growthFactor is the size of the largest entry, relative to that of the smallest.
 const growthFactor = (entryBytes + extensionBytes + (batchesKept-1)*batchBytes) / entryBytes
@@ -56,6 +58,9 @@ func (v *survey) trim(bytes int64) bool {
 			}
 		}
 		s.expiredAtBytes = min(s.expiredAtBytes, s.entryBytes)
+		if invariant.Enabled() {
+			invariant.Assert(s.checkBytes())
+		}
 	})
 	return true
 }
