@@ -3,6 +3,7 @@ package producer
 import (
 	"math"
 
+	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
@@ -42,8 +43,9 @@ type entry struct {
 type entryFlags uint8
 
 const (
-	// newEpoch means that the epoch began after batches or markers that the entry has seen. Without it, an entry that has
-	// no batches does not show where the sequences continue: the producer may have expired, or this replica may lack them.
+	// newEpoch means that the epoch began after batches or markers that the entry has seen. Without it, an entry that
+	// has no batches does not show where the sequences continue: the producer may have expired, or this replica may
+	// lack them.
 	newEpoch entryFlags = 1 << iota
 
 	// estimated means that arrivedSec may be days too late. It delays the expiry, but does not keep the producer from
@@ -53,7 +55,8 @@ const (
 	// copied means that arrivedSec is the time of a copy, which rankCopies has not examined yet.
 	copied
 
-	// incomplete means that the entry may lack earlier batches of this epoch, because it was trimmed or is from a snapshot.
+	// incomplete means that the entry may lack earlier batches of this epoch, because it was trimmed or is from a
+	// snapshot.
 	incomplete
 
 	// searched means that a retry was not found in the log, and that the producer has not written since.
@@ -76,13 +79,24 @@ type BatchInfo struct {
 	Timestamp    int64
 }
 
+func batchInfoOf(b record.Batch) BatchInfo {
+	return BatchInfo{
+		LastSequence: b.LastSequence(),
+		OffsetDelta:  b.LastOffsetDelta(),
+		LastOffset:   b.LastOffset(),
+		Timestamp:    b.MaxTimestamp(),
+	}
+}
+
 func (b BatchInfo) firstSequence() int32 {
-	if b.LastSequence < b.OffsetDelta && b.LastSequence >= 0 {
+	wrapsAround := 0 <= b.LastSequence && b.LastSequence < b.OffsetDelta
+	if wrapsAround {
 		return math.MaxInt32 - (b.OffsetDelta - b.LastSequence) + 1
 	}
 	return b.LastSequence - b.OffsetDelta
 }
 
+// FirstOffset returns the base offset of the batch.
 func (b BatchInfo) FirstOffset() int64 { return b.LastOffset - int64(b.OffsetDelta) }
 
 func noTxn() segment.Place { return segment.Place{Offset: -1} }
@@ -176,7 +190,9 @@ func (p *entry) add(b BatchInfo) {
 		p.count = 1
 	}
 	p.flags &^= searched
-	p.newestSequence, p.newestDelta, p.newestOffset = b.LastSequence, b.OffsetDelta, b.LastOffset
+	p.newestSequence = b.LastSequence
+	p.newestDelta = b.OffsetDelta
+	p.newestOffset = b.LastOffset
 	p.lastTimestamp = b.Timestamp
 	if p.more != nil {
 		p.more.newestTimestamp = b.Timestamp
@@ -195,8 +211,10 @@ func (p *entry) setEpoch(epoch int16) {
 	if p.epoch == epoch {
 		return
 	}
-	p.epoch, p.count = epoch, 0
-	p.flags = p.flags&^incomplete | newEpoch
+	p.epoch = epoch
+	p.count = 0
+	p.flags &^= incomplete // the entry sees this epoch from its start
+	p.flags |= newEpoch
 	if p.more != nil {
 		p.more.older = p.more.older[:0]
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // A VerificationGuard covers the time between asking the coordinator whether a partition is part of a transaction and
@@ -21,6 +22,8 @@ type VerificationGuard struct {
 // Needed reports whether the coordinator must be asked, because the producer has no open transaction in the log.
 func (g *VerificationGuard) Needed() bool { return g == nil || g.issuer != nil }
 
+// Guard returns the guard that the caller passes to CheckGuard after it has asked the coordinator. Requests of the same
+// producer and epoch share one.
 func (s *State) Guard(p record.Producer, ownEpoch bool, nowMs int64) *VerificationGuard {
 	if s.isOpenIn(p.ID, p.Epoch) {
 		return &s.whileOpen
@@ -34,7 +37,9 @@ func (s *State) Guard(p record.Producer, ownEpoch bool, nowMs int64) *Verificati
 		s.guards[p.ID] = append(s.guards[p.ID], g)
 		s.guardCount++
 	}
-	g.lowest, g.ownEpoch, g.sinceMs = min(g.lowest, p.BaseSequence), ownEpoch, nowMs
+	g.lowest = min(g.lowest, p.BaseSequence)
+	g.ownEpoch = ownEpoch
+	g.sinceMs = nowMs
 	return g
 }
 
@@ -55,24 +60,42 @@ func (s *State) isOpenIn(id int64, epoch int16) bool {
 
 // CheckGuard returns an error if the batch may not open a transaction under guard g. A nil guard allows it.
 func (s *State) CheckGuard(b record.Batch, g *VerificationGuard) error {
-	id, epoch, first := b.ProducerID(), b.ProducerEpoch(), b.BaseSequence()
+	id := b.ProducerID()
+	epoch := b.ProducerEpoch()
+	first := b.BaseSequence()
 	switch {
 	case g == nil || s.isOpenIn(id, epoch):
 		return nil
-	case g.issuer != nil && g.issuer != s: // as after a move between log directories; the transaction may still be open
+	case g.issuer != nil && g.issuer != s:
+		// This happens after a move between log directories. The transaction may still be open.
 		return fmt.Errorf("%w: producer %d", ErrStaleGuard, id)
 	case s.guardOf(id, epoch) != g:
 		return fmt.Errorf("%w: the transaction of producer %d has ended", ErrInvalidTxnState, id)
-	case (s.producers[id] == nil || s.producers[id].count == 0) && (first > g.lowest || g.ownEpoch && first > 0):
+	case !s.hasBatchOf(id) && !g.mayBeginWith(first): // State.Check has no earlier sequence to compare with
 		return fmt.Errorf("%w: producer %d epoch %d cannot begin with sequence %d", ErrOutOfOrderSequence, id, epoch, first)
 	}
 	return nil
 }
 
+func (s *State) hasBatchOf(id int64) bool {
+	p := s.producers[id]
+	return p != nil && p.count > 0
+}
+
+// mayBeginWith reports whether a batch with this first sequence has overtaken no earlier one, as far as g knows.
+func (g *VerificationGuard) mayBeginWith(sequence int32) bool {
+	overtakesVerified := sequence > g.lowest
+	skipsStartOfEpoch := g.ownEpoch && sequence > 0
+	return !overtakesVerified && !skipsStartOfEpoch
+}
+
 // invalidateGuards invalidates the producer's guards after a marker. With one epoch per transaction, the marker carries
 // the epoch of the next transaction, whose guard stays valid.
 func (s *State) invalidateGuards(marker record.Batch) {
-	s.dropGuards(marker.ProducerID(), func(g *VerificationGuard) bool { return !g.ownEpoch || g.epoch != marker.ProducerEpoch() })
+	s.dropGuards(marker.ProducerID(), func(g *VerificationGuard) bool {
+		isForNextTxn := g.ownEpoch && g.epoch == marker.ProducerEpoch()
+		return !isForNextTxn
+	})
 }
 
 func (s *State) dropGuards(id int64, invalid func(*VerificationGuard) bool) {
@@ -91,4 +114,7 @@ func (s *State) dropAllGuards(invalid func(*VerificationGuard) bool) {
 		s.dropGuards(id, invalid)
 	}
 	s.guards = shrink(s.guards)
+	if invariant.Enabled() {
+		invariant.Assert(s.checkGuardCount())
+	}
 }

@@ -20,11 +20,12 @@ func ParseMarker(b record.Batch) Marker {
 			break
 		}
 		t, err := record.ParseControl(r.Key)
-		if err != nil || t != record.ControlAbort && t != record.ControlCommit {
+		endsTxn := t == record.ControlAbort || t == record.ControlCommit
+		if err != nil || !endsTxn {
 			break
 		}
 		epoch, err := record.ParseEndTxn(r.Value)
-		return Marker{err == nil, t == record.ControlAbort, epoch}
+		return Marker{Valid: err == nil, Abort: t == record.ControlAbort, coordinatorEpoch: epoch}
 	}
 	return Marker{}
 }

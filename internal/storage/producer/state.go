@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // A State tracks what idempotent and transactional producers have written. It detects retried batches, sequence gaps
@@ -46,7 +47,8 @@ type State struct {
 	// whileOpen is the guard for batches whose transaction is already open. It has no issuer.
 	whileOpen VerificationGuard
 
-	// snapshotEnd is the offset of the snapshot from which the state was loaded. It is 0 without one, and after loadRecent.
+	// snapshotEnd is the offset of the snapshot from which the state was loaded. It is 0 without one, and after
+	// loadRecent.
 	snapshotEnd int64
 
 	// End is the first offset that the state does not cover.
@@ -73,6 +75,7 @@ type Info struct {
 	TxnStartOffset   int64 // of the open transaction, -1 for none
 }
 
+// NewState returns a state without producers that covers the offsets below end.
 func NewState(end int64) *State {
 	return &State{End: end}
 }
@@ -120,7 +123,8 @@ func (s *State) Check(b record.Batch, origin record.Origin, transactionVersion i
 		return p.checkMarker(b, ParseMarker(b), transactionVersion)
 	}
 	if b.ProducerEpoch() < p.epoch {
-		return fmt.Errorf("%w: producer %d has epoch %d, last seen %d", ErrInvalidProducerEpoch, p.id, b.ProducerEpoch(), p.epoch)
+		return fmt.Errorf("%w: producer %d has epoch %d, last seen %d",
+			ErrInvalidProducerEpoch, p.id, b.ProducerEpoch(), p.epoch)
 	}
 	if origin == record.Client {
 		if err := p.checkSequence(b); err != nil {
@@ -128,7 +132,8 @@ func (s *State) Check(b record.Batch, origin record.Origin, transactionVersion i
 		}
 	}
 	if p.inTxn() && !b.IsTransactional() {
-		return fmt.Errorf("%w: producer %d wrote a batch outside its transaction open since offset %d", ErrInvalidTxnState, p.id, p.txn().Offset)
+		return fmt.Errorf("%w: producer %d wrote a batch outside its transaction open since offset %d",
+			ErrInvalidTxnState, p.id, p.txn().Offset)
 	}
 	return nil
 }
@@ -139,30 +144,48 @@ func (s *State) CheckFirst(b record.Batch) error {
 	if s.End > 0 || b.BaseSequence() <= 0 {
 		return nil
 	}
-	return fmt.Errorf("%w: producer %d epoch %d sent sequence %d, but the partition has never had a record", ErrOutOfOrderSequence, b.ProducerID(), b.ProducerEpoch(), b.BaseSequence())
+	return fmt.Errorf("%w: producer %d epoch %d sent sequence %d, but the partition has never had a record",
+		ErrOutOfOrderSequence, b.ProducerID(), b.ProducerEpoch(), b.BaseSequence())
 }
 
+// checkSequence returns an error if the first sequence of b does not continue the producer's batches.
 func (p *entry) checkSequence(b record.Batch) error {
-	last, first := p.lastSequence(), b.BaseSequence()
-	if b.ProducerEpoch() != p.epoch {
+	first := b.BaseSequence()
+	last := p.lastSequence()
+	var isInOrder bool
+	switch {
+	case p.epoch == -1:
+		isInOrder = true // the entry has no epoch, so its sequences belong to none
+	case b.ProducerEpoch() != p.epoch:
 		last = -1
-		if first == 0 || p.epoch == -1 {
-			return nil
-		}
-	} else if p.epoch == -1 || p.count == 0 && !p.has(newEpoch) || int64(first) == int64(last)+1 || first == 0 && last == math.MaxInt32 {
+		isInOrder = first == 0
+	case p.count == 0 && !p.has(newEpoch):
+		isInOrder = true // only a marker is known, which does not show where the sequences continue
+	case last == math.MaxInt32:
+		isInOrder = first == 0
+	default:
+		isInOrder = first == last+1
+	}
+	if isInOrder {
 		return nil
 	}
-	return fmt.Errorf("%w: producer %d epoch %d sent sequence %d, last seen %d", ErrOutOfOrderSequence, p.id, b.ProducerEpoch(), first, last)
+	return fmt.Errorf("%w: producer %d epoch %d sent sequence %d, last seen %d",
+		ErrOutOfOrderSequence, p.id, b.ProducerEpoch(), first, last)
 }
 
+// checkMarker returns an error if a marker belongs to an earlier transaction, or comes from an earlier coordinator.
 func (p *entry) checkMarker(b record.Batch, m Marker, transactionVersion int16) error {
 	epoch := b.ProducerEpoch()
-	late := transactionVersion >= 2 && epoch == p.epoch && p.inTxn() && epoch < math.MaxInt16 // it would end the next transaction
-	if epoch < p.epoch || late {
-		return fmt.Errorf("%w: marker of producer %d has epoch %d, last seen %d", ErrInvalidProducerEpoch, p.id, epoch, p.epoch)
+	// From transaction version 2 on, a marker has a higher epoch than its transaction, unless there is no higher one.
+	mustRaiseEpoch := transactionVersion >= 2 && epoch < math.MaxInt16
+	wouldEndNextTxn := mustRaiseEpoch && epoch == p.epoch && p.inTxn()
+	if epoch < p.epoch || wouldEndNextTxn {
+		return fmt.Errorf("%w: marker of producer %d has epoch %d, last seen %d",
+			ErrInvalidProducerEpoch, p.id, epoch, p.epoch)
 	}
 	if m.coordinatorEpoch < p.coordinatorEpoch() {
-		return fmt.Errorf("%w: marker of producer %d has coordinator epoch %d, last seen %d", ErrTransactionCoordinatorFenced, p.id, m.coordinatorEpoch, p.coordinatorEpoch())
+		return fmt.Errorf("%w: marker of producer %d has coordinator epoch %d, last seen %d",
+			ErrTransactionCoordinatorFenced, p.id, m.coordinatorEpoch, p.coordinatorEpoch())
 	}
 	return nil
 }
@@ -175,7 +198,7 @@ func (s *State) Apply(b record.Batch, at segment.Place) (CompletedTxn, bool) {
 	if b.IsControl() && !m.Valid {
 		return CompletedTxn{}, false // emptied by compaction, or another kind of control batch
 	}
-	s.budget.enforce(s)
+	s.budget.enforce(s) // before the lookup, because it may drop or trim this producer
 	p := s.producers[b.ProducerID()]
 	if p == nil {
 		p = &entry{id: b.ProducerID(), epoch: b.ProducerEpoch()}
@@ -184,6 +207,9 @@ func (s *State) Apply(b record.Batch, at segment.Place) (CompletedTxn, bool) {
 	before := p.bytes()
 	t, ended := s.applyTo(p, b, m, at)
 	s.entryBytes += p.bytes() - before
+	if invariant.Enabled() {
+		invariant.Assert(p.checkCount())
+	}
 	return t, ended
 }
 
@@ -197,28 +223,43 @@ func (s *State) applyTo(p *entry, b record.Batch, m Marker, at segment.Place) (C
 		return s.applyMarker(p, m.Abort, b)
 	}
 	s.applyDataToUnresolved(p, b)
-	p.add(BatchInfo{b.LastSequence(), b.LastOffsetDelta(), b.LastOffset(), b.MaxTimestamp()})
-	if b.IsTransactional() && b.Count() > 0 && !p.inTxn() { // an emptied batch opens nothing
+	p.add(batchInfoOf(b))
+	if hasTxnRecords(b) && !p.inTxn() {
 		p.extend().txn = at
 		s.insertOpen(p)
 	}
 	return CompletedTxn{}, false
 }
 
+// hasTxnRecords reports whether a data batch opens or continues a transaction. One that compaction has emptied does
+// not, because its marker may be gone.
+func hasTxnRecords(b record.Batch) bool { return b.IsTransactional() && b.Count() > 0 }
+
+// endTxn ends the open transaction of p, if it has one.
 func (s *State) endTxn(p *entry, abort bool, markerOffset int64) (CompletedTxn, bool) {
 	if !p.inTxn() {
 		return CompletedTxn{}, false
 	}
 	t := CompletedTxn{p.id, p.txn().Offset, markerOffset, abort, p.txn()}
-	i := slices.Index(s.open, p)
-	s.open = slices.Delete(s.open, i, i+1)
-	p.more.txn = noTxn()
+	s.closeTxn(p)
 	return t, true
 }
 
 func (s *State) insertOpen(p *entry) {
-	i, _ := slices.BinarySearchFunc(s.open, p, func(a, b *entry) int { return cmp.Compare(a.txn().Offset, b.txn().Offset) })
+	i, _ := slices.BinarySearchFunc(s.open, p, func(a, b *entry) int {
+		return cmp.Compare(a.txn().Offset, b.txn().Offset)
+	})
 	s.open = slices.Insert(s.open, i, p)
+}
+
+// closeTxn makes the transaction of p no longer count as open, if it has one. It records no outcome.
+func (s *State) closeTxn(p *entry) {
+	if !p.inTxn() {
+		return
+	}
+	i := slices.Index(s.open, p)
+	s.open = slices.Delete(s.open, i, i+1)
+	p.more.txn = noTxn()
 }
 
 // IndexEntry returns the transaction index entry for t. Its last stable offset considers only the transactions that are
@@ -228,12 +269,19 @@ func (s *State) IndexEntry(t CompletedTxn) segment.AbortedTxn {
 	if len(s.open) > 0 {
 		stable = s.open[0].txn().Offset
 	}
-	return segment.AbortedTxn{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset, LastOffset: t.LastOffset, LastStableOffset: stable}
+	return segment.AbortedTxn{
+		ProducerID:       t.ProducerID,
+		FirstOffset:      t.FirstOffset,
+		LastOffset:       t.LastOffset,
+		LastStableOffset: stable,
+	}
 }
 
 // Complete makes t hold back the last stable offset until Release passes its marker.
 func (s *State) Complete(t CompletedTxn) {
-	i, _ := slices.BinarySearchFunc(s.ended, t, func(a, b CompletedTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
+	i, _ := slices.BinarySearchFunc(s.ended, t, func(a, b CompletedTxn) int {
+		return cmp.Compare(a.FirstOffset, b.FirstOffset)
+	})
 	s.ended = slices.Insert(s.ended, i, t)
 	if len(s.ended) > endedMax {
 		s.mergeEnded()
@@ -243,8 +291,9 @@ func (s *State) Complete(t CompletedTxn) {
 // endedMax limits State.ended. A replay releases nothing, because the high watermark is not known yet.
 const endedMax = 1024
 
-// mergeEnded joins the older half of the completed transactions in pairs. A pair holds back the last stable offset until
-// both markers are replicated, which is safe, and matters only while the high watermark is hundreds of transactions behind.
+// mergeEnded joins the older half of the completed transactions in pairs. A pair holds back the last stable offset
+// until both markers are replicated, which is safe, and matters only while the high watermark is hundreds of
+// transactions behind.
 func (s *State) mergeEnded() {
 	pairs := len(s.ended) / 4
 	for i := range pairs {
@@ -298,6 +347,7 @@ func (s *State) InTransaction() []Info {
 // Len returns the number of known producers.
 func (s *State) Len() int { return len(s.producers) }
 
+// OpenTxns lists the open transactions by first offset.
 func (s *State) OpenTxns() []segment.OpenTxn {
 	list := make([]segment.OpenTxn, len(s.open))
 	for i, p := range s.open {
@@ -335,9 +385,9 @@ func (s *State) Clone() *State {
 	return c
 }
 
-// Lacks reports whether the state has missed b, an earlier batch of the log with a producer ID. Batches before the oldest
-// that it keeps of the producer do not count. Nor does a batch of an unknown producer that is not newer than cutoffMs,
-// because that producer has expired.
+// Lacks reports whether the state has missed b, an earlier batch of the log with a producer ID. Batches before the
+// oldest that it keeps of the producer do not count. Nor does a batch of an unknown producer that is not newer than
+// cutoffMs, because that producer has expired.
 func (s *State) Lacks(b record.Batch, cutoffMs int64) bool {
 	p := s.producers[b.ProducerID()]
 	switch {
