@@ -43,10 +43,10 @@
 // the whole log once, unless the log ends in message format v0 or v1. Kafka skips that replay after a clean shutdown,
 // and then forgets the open transactions.
 //
-// A snapshot has only the last of a producer's five batches. The first time that an earlier batch is retried, the leader
-// looks for the other four of all producers in the 16 MiB of the log before the snapshot. It then searches the 16 MiB before
-// the producer's known batches, and those after the first record with the retry's timestamp. It does the latter also for an
-// unknown producer's batch from before the startup, because a snapshot lacks evicted producers.
+// A snapshot has only the last of a producer's five batches. The first time that an earlier batch is retried, the
+// leader looks for the other four of all producers in the 16 MiB of the log before the snapshot. It then searches the
+// 16 MiB before the producer's known batches, and those after the first record with the retry's timestamp. It does the
+// latter also for an unknown producer's batch from before the startup, because a snapshot lacks evicted producers.
 //
 // Snapshots and indexes are synced when the recovery point passes them. After a crash, those from the segment with the
 // recovery point on may be incomplete. Recovery derives them from the batches, and `gregor check` reports them only as

@@ -4,14 +4,15 @@ import (
 	"math"
 
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
-// recentBytes is how much of the log before a snapshot loadRecent reads. The batches that were in flight at a shutdown are
-// at the end of the log, and clients limit a batch to about 1 MiB by default.
+// recentBytes is how much of the log before a snapshot loadRecent reads. The batches that were in flight at a shutdown
+// are at the end of the log, and clients limit a batch to about 1 MiB by default.
 const recentBytes = 16 << 20
 
-// loadRecent adds the batches that the state's snapshot has left out. A snapshot has only the last batch of each producer,
-// but the producer can also retry the four before it.
+// loadRecent adds the batches that the state's snapshot has left out. A snapshot has only the last batch of each
+// producer, but the producer can also retry the four before it.
 func (s *State) loadRecent(segments []*segment.Segment) error {
 	_, _, err := s.loadOlder(segments, s.snapshotEnd, recentBytes, func(id int64) bool { return s.producers[id] != nil })
 	if err == nil {
@@ -22,7 +23,9 @@ func (s *State) loadRecent(segments []*segment.Segment) error {
 
 // loadOlder reads size bytes of the log before the offset end, and adds the batches that the needed producers lack. It
 // returns where it has begun, and what it has found.
-func (s *State) loadOlder(segments []*segment.Segment, end, size int64, needs func(id int64) bool) (from int64, recent *State, err error) {
+func (s *State) loadOlder(
+	segments []*segment.Segment, end, size int64, needs func(id int64) bool,
+) (from int64, recent *State, err error) {
 	from, err = offsetBefore(segments, end, size)
 	recent = NewState(from)
 	if err != nil || from >= end {
@@ -39,6 +42,9 @@ func (s *State) loadOlder(segments []*segment.Segment, end, size int64, needs fu
 				p.addOldest(r.batch(age))
 			}
 			s.entryBytes += p.bytes() - before
+			if invariant.Enabled() {
+				invariant.Assert(p.checkCount())
+			}
 		}
 	}
 	return from, recent, nil
@@ -50,7 +56,10 @@ func (p *entry) addOldest(b BatchInfo) {
 	if p.count == 0 || p.count == batchesKept {
 		return
 	}
-	if next := p.batch(p.count - 1); b.LastOffset < next.FirstOffset() && (b.LastSequence+1)&math.MaxInt32 == next.firstSequence() {
+	oldest := p.batch(p.count - 1)
+	isEarlier := b.LastOffset < oldest.FirstOffset()
+	isAdjacent := (b.LastSequence+1)&math.MaxInt32 == oldest.firstSequence() // sequences wrap around
+	if isEarlier && isAdjacent {
 		p.appendOlder(b)
 	}
 }
@@ -66,7 +75,8 @@ func offsetBefore(segments []*segment.Segment, end, size int64) (int64, error) {
 		if position > size {
 			return offsetAt(in, position-size, end)
 		}
-		end, size = in.BaseOffset(), size-position
+		end = in.BaseOffset()
+		size -= position
 	}
 	return end, nil
 }

@@ -23,7 +23,8 @@ func replaySegment(state *State, s *segment.Segment, end int64) error {
 			return false
 		}
 		if b.ProducerID() >= 0 && b.LastOffset() >= state.End {
-			if t, ended := state.Apply(b, segment.Place{Offset: b.BaseOffset(), Segment: s, Position: located.Position}); ended {
+			at := segment.Place{Offset: b.BaseOffset(), Segment: s, Position: located.Position}
+			if t, ended := state.Apply(b, at); ended {
 				state.Complete(t)
 			}
 		}
@@ -49,7 +50,9 @@ func replaySegment(state *State, s *segment.Segment, end int64) error {
 // batches after it. oldest is the base offset of the log's first segment, and not the log start offset, because
 // DeleteRecords does not change the state. recorded are the entries of gregor-transactions. snapshots.Budget decides
 // which producers it keeps. Call EndReplay and EstimateArrivals before the state is used for appends.
-func Replay(snapshots *Snapshots, segments []*segment.Segment, recorded []checkpoint.LostTransaction, oldest, end int64) (*State, error) {
+func Replay(
+	snapshots *Snapshots, segments []*segment.Segment, recorded []checkpoint.LostTransaction, oldest, end int64,
+) (*State, error) {
 	state, err := snapshots.Load(oldest, end)
 	if err != nil {
 		return nil, err
@@ -73,6 +76,10 @@ func (s *State) ReplayTo(segments []*segment.Segment, recorded []checkpoint.Lost
 	return nil
 }
 
-// EndReplay forgets the unresolved and recorded transactions, because batches appended from now on cannot belong to them.
-// The Budget no longer applies.
-func (s *State) EndReplay() { s.unresolved, s.recorded, s.budget = nil, nil, nil }
+// EndReplay forgets the unresolved and recorded transactions, because batches appended from now on cannot belong to
+// them. The Budget no longer applies.
+func (s *State) EndReplay() {
+	s.unresolved = nil
+	s.recorded = nil
+	s.budget = nil
+}

@@ -9,8 +9,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
-// This file recognizes a retry whose first copy the state does not have. A snapshot has only the newest batch of a producer,
-// trim drops the older ones, and a snapshot lacks the producers that were evicted. In each case the copy is still in the log.
+// This file recognizes a retry whose first copy the state does not have. A snapshot has only the newest batch of a
+// producer, trim drops the older ones, and a snapshot lacks the producers that were evicted. In each case the copy is
+// still in the log.
 
 const (
 	// nearBytes is how much of the log is read first. Batches that were in flight together are usually close.
@@ -45,12 +46,13 @@ func (s *State) FindRetried(b record.Batch, in Search) (first BatchInfo, found b
 		if found || err != nil || !p.mayLack(b) {
 			return first, found, err
 		}
-		p.flags |= searched
+		p.flags |= searched // further retries must not read the log again
 	}
 	// After ErrOutOfOrderSequence, a client would send the records again in a new epoch. It gets that error in the end,
 	// because some clients retry for ever.
 	if isRecent := in.Now().UnixMilli()-p.lastSeen() < idleMs; isRecent {
-		err = fmt.Errorf("%w: the first copy of the batch of producer %d with sequence %d was not found", ErrUnknownRetry, p.id, b.BaseSequence())
+		err = fmt.Errorf("%w: the first copy of the batch of producer %d with sequence %d was not found",
+			ErrUnknownRetry, p.id, b.BaseSequence())
 	}
 	return first, false, err
 }
@@ -64,7 +66,9 @@ func (in Search) mayRetryEarlierProcess(b record.Batch) bool {
 
 // mayLack reports whether b may be a retry of one of the producer's last five batches that the entry does not have.
 func (p *entry) mayLack(b record.Batch) bool {
-	if !p.has(incomplete) || p.count == 0 || p.count == batchesKept || p.epoch != b.ProducerEpoch() {
+	isPartial := p.has(incomplete) && p.count < batchesKept
+	hasBatchOfEpoch := p.count > 0 && p.epoch == b.ProducerEpoch()
+	if !isPartial || !hasBatchOfEpoch {
 		return false
 	}
 	distance := (p.batch(p.count-1).firstSequence() - b.BaseSequence()) & math.MaxInt32 // sequences wrap around
@@ -89,11 +93,13 @@ func (s *State) searchOlder(p *entry, b record.Batch, in Search) (first BatchInf
 	return findByTimestamp(b, in.Segments, p.batch(p.count-1).FirstOffset())
 }
 
-// complete adds the batches that p has in size bytes of the log before its known ones, and notices if it never had others.
+// complete adds the batches that p has in size bytes of the log before its known ones, and notices if it never had
+// others.
 func (s *State) complete(p *entry, in Search, size int64) error {
 	known := p.count
-	from, earlier, err := s.loadOlder(in.Segments, p.batch(known-1).FirstOffset(), size, func(id int64) bool { return id == p.id })
-	if err != nil || in.Compacted {
+	end := p.batch(known - 1).FirstOffset()
+	from, earlier, err := s.loadOlder(in.Segments, end, size, func(id int64) bool { return id == p.id })
+	if err != nil || in.Compacted { // in a compacted log, a missing batch does not show that there was none
 		return err
 	}
 	followsUnrelatedBatch := earlier.producers[p.id] != nil && p.count == known
@@ -103,12 +109,13 @@ func (s *State) complete(p *entry, in Search, size int64) error {
 	return nil
 }
 
-// findByTimestamp looks for the first copy of b below the offset end. That copy has the timestamps of b, or a later append
-// time, so it follows the first record that is as new. It is usually close to that record, however old it is.
+// findByTimestamp looks for the first copy of b below the offset end. That copy has the timestamps of b, or a later
+// append time, so it follows the first record that is as new. It is usually close to that record, however old it is.
 func findByTimestamp(b record.Batch, segments []*segment.Segment, end int64) (first BatchInfo, found bool, err error) {
 	segments = segments[:segment.Floor(segments, end-1)+1]
 	segments = segments[max(len(segments)-searchedSegmentsMax, 0):]
-	from, remaining := int64(-1), int64(recentBytes)
+	from := int64(-1)
+	remaining := int64(recentBytes)
 	for _, in := range segments {
 		if from < 0 {
 			t, ok, err := in.OffsetByTimestamp(b.MaxTimestamp(), in.BaseOffset())
@@ -129,7 +136,8 @@ func findByTimestamp(b record.Batch, segments []*segment.Segment, end int64) (fi
 			c := at.Batch
 			remaining -= int64(len(c))
 			if c.BaseOffset() < end && isCopy(c, b) {
-				first, found = BatchInfo{c.LastSequence(), c.LastOffsetDelta(), c.LastOffset(), c.MaxTimestamp()}, true
+				first = batchInfoOf(c)
+				found = true
 			}
 			isDone = found || remaining <= 0 || c.NextOffset() >= end
 			return !isDone
@@ -144,7 +152,10 @@ func findByTimestamp(b record.Batch, segments []*segment.Segment, end int64) (fi
 // isCopy reports whether a batch of the log is the first copy of b.
 func isCopy(stored, b record.Batch) bool {
 	sameProducer := stored.ProducerID() == b.ProducerID() && stored.ProducerEpoch() == b.ProducerEpoch()
-	return sameProducer && !stored.IsControl() &&
-		stored.BaseSequence() == b.BaseSequence() && stored.LastSequence() == b.LastSequence() &&
-		stored.BaseTimestamp() == b.BaseTimestamp() // a producer that has expired may use its sequences again
+	if !sameProducer || stored.IsControl() {
+		return false
+	}
+	sameSequences := stored.BaseSequence() == b.BaseSequence() && stored.LastSequence() == b.LastSequence()
+	// A producer that has expired may use its sequences again.
+	return sameSequences && stored.BaseTimestamp() == b.BaseTimestamp()
 }

@@ -52,6 +52,7 @@ func (s *State) parts() iter.Seq[[]byte] {
 		b := make([]byte, snapshotHeaderSize, snapshotHeaderSize+min(len(sorted), partEntries)*snapshotEntrySize)
 		binary.BigEndian.PutUint16(b, snapshotVersion)
 		binary.BigEndian.PutUint32(b[6:], uint32(len(sorted)))
+		// The checksum precedes the entries, so they are encoded twice instead of being held in memory.
 		crc := crc32c.Checksum(b[6:])
 		for entries := range slices.Chunk(sorted, partEntries) {
 			crc = crc32.Update(crc, crc32c.Table, encodeAll(b, entries)[snapshotHeaderSize:])
@@ -120,7 +121,7 @@ func (s *State) load(p *entry) error {
 		return malformed("producer %d is listed twice", p.id)
 	}
 	s.budget.enforce(s)
-	p.flags |= incomplete
+	p.flags |= incomplete // a snapshot has only the newest batch
 	s.put(p)
 	if p.inTxn() {
 		s.insertOpen(p)
@@ -173,7 +174,8 @@ type partReader struct {
 // read returns the buffered bytes from a position on, which are at least n. The file must have that many.
 func (r *partReader) read(at, n int64) ([]byte, error) {
 	if at < r.start || at+n > r.start+int64(len(r.buf)) {
-		r.start, r.buf = at, r.buf[:min(r.size-at, partSize)]
+		r.start = at
+		r.buf = r.buf[:min(r.size-at, partSize)]
 		got, err := r.file.ReadAt(r.buf, at)
 		switch {
 		case got == len(r.buf):

@@ -3,7 +3,6 @@ package producer
 import (
 	"iter"
 	"math"
-	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -36,8 +35,10 @@ type UnresolvedTxn struct {
 	MarkerAborts bool  // that marker is an ABORT
 }
 
+// IsPending reports whether the batches so far show nothing about the transaction.
 func (d UnresolvedTxn) IsPending() bool { return d.Outcome == Pending }
 
+// AsOpen returns the transaction as it was before the corrupt range.
 func (d UnresolvedTxn) AsOpen() segment.OpenTxn {
 	return segment.OpenTxn{ProducerID: d.ProducerID, FirstOffset: d.First.Offset}
 }
@@ -64,7 +65,9 @@ func (d *UnresolvedTxn) afterData(epoch int16, transactional bool, firstSequence
 	switch {
 	case !transactional || epoch > d.epoch:
 		return Ended
-	case epoch == d.epoch && !d.Recorded && d.lastSequence >= 0 && sequencesBetween(d.lastSequence, firstSequence) == d.lostOffsets:
+	case epoch < d.epoch || d.Recorded:
+		return Pending
+	case d.lastSequence >= 0 && sequencesBetween(d.lastSequence, firstSequence) == d.lostOffsets:
 		return Ongoing
 	}
 	return Pending
@@ -74,8 +77,9 @@ func (d *UnresolvedTxn) afterData(epoch int16, transactional bool, firstSequence
 // this one's. Otherwise only a COMMIT whose epoch is one above that of the records is conclusive: each transaction then
 // has its own epoch (KIP-890 part 2), so there was no other marker.
 func (d *UnresolvedTxn) afterMarker(epoch int16, abort bool) Outcome {
+	isConclusive := !abort && epoch == d.epoch+1
 	switch {
-	case d.mayBeNext && (abort || epoch != d.epoch+1):
+	case d.mayBeNext && !isConclusive:
 		return Ended
 	case abort:
 		return Aborted
@@ -101,7 +105,8 @@ type corruption struct {
 
 // missingRange describes offsets of which no bytes are left.
 func missingRange(first, end int64) corruption {
-	return corruption{first, end, true, segment.Remains{Marker: true, MayHaveRecords: end-first > 1}}
+	remains := segment.Remains{Marker: true, MayHaveRecords: end-first > 1} // a marker takes one offset
+	return corruption{first: first, end: end, bytesMissing: true, Remains: remains}
 }
 
 // applyCorruption applies a corrupt range. indexed are the transaction index entries whose markers were in it. Open
@@ -111,7 +116,8 @@ func (s *State) applyCorruption(d corruption, indexed []segment.AbortedTxn) {
 	for _, a := range indexed {
 		s.applyIndexedAbort(a, d)
 	}
-	if !d.Marker || len(indexed) > 0 && !d.MayHaveRecords {
+	wasIndexedMarker := len(indexed) > 0 && !d.MayHaveRecords // the range had room for nothing else
+	if !d.Marker || wasIndexedMarker {
 		return
 	}
 	for i := range s.unresolved {
@@ -128,12 +134,20 @@ func (s *State) applyCorruption(d corruption, indexed []segment.AbortedTxn) {
 // addUnresolved turns the open transaction of p into an unresolved one.
 func (s *State) addUnresolved(p *entry, d corruption, o Outcome) {
 	t := UnresolvedTxn{
-		ProducerID: p.id, epoch: p.epoch, First: p.txn(), lastSequence: p.lastSequence(), Outcome: o,
-		LostFirst: d.first, LostEnd: d.end, lostOffsets: d.end - d.first, mayBeNext: d.MayHaveRecords, BytesMissing: d.bytesMissing,
+		ProducerID:   p.id,
+		epoch:        p.epoch,
+		First:        p.txn(),
+		lastSequence: p.lastSequence(),
+		LostFirst:    d.first,
+		LostEnd:      d.end,
+		lostOffsets:  d.end - d.first,
+		mayBeNext:    d.MayHaveRecords,
+		BytesMissing: d.bytesMissing,
+		Outcome:      o,
 	}
 	_, t.Recorded = t.FindIn(s.recorded)
 	s.unresolved = append(s.unresolved, t)
-	s.endTxn(p, false, d.end-1)
+	s.closeTxn(p)
 }
 
 // EndRecorded ends the open transactions that gregor-transactions lists with an end at or below offset. Records that
@@ -142,7 +156,7 @@ func (s *State) EndRecorded(offset int64) {
 	for _, n := range s.recorded {
 		p := s.producers[n.ProducerID]
 		if p != nil && p.txn().Offset == n.FirstOffset && n.EndOffset <= offset {
-			s.endTxn(p, true, n.EndOffset-1)
+			s.closeTxn(p)
 			if p.lastOffset() >= n.EndOffset {
 				p.more.txn = segment.Place{Offset: n.EndOffset}
 				s.insertOpen(p)
@@ -155,7 +169,8 @@ func (s *State) EndRecorded(offset int64) {
 // started before the entry's first offset must have ended too, with an unknown outcome.
 func (s *State) applyIndexedAbort(a segment.AbortedTxn, d corruption) {
 	for t := range s.pending(a.ProducerID) {
-		t.Outcome, t.MarkerOffset = Aborted, a.LastOffset
+		t.Outcome = Aborted
+		t.MarkerOffset = a.LastOffset
 		if a.FirstOffset > t.First.Offset {
 			t.Outcome = Ended
 		}
@@ -166,7 +181,7 @@ func (s *State) applyIndexedAbort(a segment.AbortedTxn, d corruption) {
 	case a.FirstOffset > p.txn().Offset:
 		s.addUnresolved(p, d, Ended)
 	default:
-		s.endTxn(p, true, a.LastOffset)
+		s.closeTxn(p) // the index already has the entry for it
 	}
 }
 
@@ -190,7 +205,8 @@ func (s *State) applyDataToUnresolved(p *entry, b record.Batch) {
 		case Ongoing:
 			s.reopen(p, d)
 		case Pending:
-			d.mayBeNext, d.lastSequence = true, -1 // later sequences continue this batch and show nothing
+			d.mayBeNext = true
+			d.lastSequence = -1 // later sequences continue this batch and show nothing
 		}
 	}
 }
@@ -200,9 +216,12 @@ func (s *State) applyDataToUnresolved(p *entry, b record.Batch) {
 func (s *State) applyMarker(p *entry, abort bool, b record.Batch) (t CompletedTxn, ended bool) {
 	t, ended = s.endTxn(p, abort, b.LastOffset())
 	for d := range s.pending(p.id) {
-		d.Outcome, d.MarkerOffset, d.MarkerAborts = d.afterMarker(b.ProducerEpoch(), abort), b.LastOffset(), abort
+		d.Outcome = d.afterMarker(b.ProducerEpoch(), abort)
+		d.MarkerOffset = b.LastOffset()
+		d.MarkerAborts = abort
 		if !ended && d.Outcome != Ended {
-			t, ended = CompletedTxn{p.id, d.First.Offset, b.LastOffset(), abort, d.First}, true
+			t = CompletedTxn{p.id, d.First.Offset, b.LastOffset(), abort, d.First}
+			ended = true
 		}
 	}
 	return t, ended
@@ -227,10 +246,7 @@ func (s *State) IsOpenAt(producerID, first int64) bool {
 // reopen makes d the open transaction of p again.
 func (s *State) reopen(p *entry, d *UnresolvedTxn) {
 	d.Outcome = Ongoing
-	if p.inTxn() {
-		i := slices.Index(s.open, p)
-		s.open = slices.Delete(s.open, i, i+1)
-	}
+	s.closeTxn(p) // the batches after the corrupt range may have opened one, which was a part of d
 	p.more.txn = d.First
 	s.insertOpen(p)
 }

@@ -38,8 +38,10 @@ func (w *walker) run() (again bool, err error) {
 			return false, err
 		}
 		b := located.Batch
-		bad := (b.ProducerID() >= 0 || b.IsControl()) && b.Verify() != nil
-		if bad {
+		affectsState := b.ProducerID() >= 0 || b.IsControl()
+		isCorrupt := affectsState && b.Verify() != nil
+		if isCorrupt {
+			// After the scrub has quarantined the range, the next run skips and reports it.
 			if found, err := w.s.Scrub(nil); err != nil || found {
 				return found, err
 			}
@@ -47,7 +49,7 @@ func (w *walker) run() (again bool, err error) {
 		if err := w.pass(located.Position); err != nil {
 			return false, err
 		}
-		if bad {
+		if isCorrupt {
 			if err := w.lost(corruptRangeOf(located)); err != nil {
 				return false, err
 			}
@@ -56,7 +58,7 @@ func (w *walker) run() (again bool, err error) {
 		}
 		w.at = located.Position + int64(located.Batch.Size())
 	}
-	if err := w.pass(w.s.Size() + 1); err != nil {
+	if err := w.pass(w.s.Size() + 1); err != nil { // a range whose bytes are missing may be at the very end
 		return false, err
 	}
 	d, ok, err := w.s.LostEnd()
@@ -81,13 +83,19 @@ func (w *walker) pass(to int64) error {
 // corruptRangeOf describes a batch with a wrong checksum in a segment without quarantine.
 func corruptRangeOf(l segment.Located) segment.Damage {
 	return segment.Damage{
-		Position: l.Position, Size: int64(l.Batch.Size()), First: l.Batch.BaseOffset(), End: l.Batch.NextOffset(), Err: record.ErrCorrupt,
+		Position: l.Position,
+		Size:     int64(l.Batch.Size()),
+		First:    l.Batch.BaseOffset(),
+		End:      l.Batch.NextOffset(),
+		Err:      record.ErrCorrupt,
 	}
 }
 
 // ApplyCorruptRange applies a corrupt range of a segment. If the batch in it can be reconstructed, this is like Apply.
 // Otherwise it uses the entries of the segment's transaction index whose markers were in the range.
-func (s *State) ApplyCorruptRange(in *segment.Segment, d segment.Damage, entries []segment.AbortedTxn) (t CompletedTxn, ended bool, err error) {
+func (s *State) ApplyCorruptRange(
+	in *segment.Segment, d segment.Damage, entries []segment.AbortedTxn,
+) (t CompletedTxn, ended bool, err error) {
 	remains, err := in.InspectCorruptRange(d)
 	if err != nil {
 		return t, false, err
@@ -105,7 +113,7 @@ func (s *State) ApplyCorruptRange(in *segment.Segment, d segment.Damage, entries
 			indexed = append(indexed, a)
 		}
 	}
-	gone := d.Size == 0 && !errors.Is(d.Err, segment.ErrEndLost)
-	s.applyCorruption(corruption{d.First, d.End, gone, remains}, indexed)
+	bytesMissing := d.Size == 0 && !errors.Is(d.Err, segment.ErrEndLost)
+	s.applyCorruption(corruption{d.First, d.End, bytesMissing, remains}, indexed)
 	return t, false, nil
 }
