@@ -22,8 +22,9 @@ type Verifier struct {
 type Mismatch struct {
 	Detail string
 
-	// Forgotten is true if the snapshot only lacks the batches of a producer. That is no proof of corruption, because the
-	// producer may have expired under other settings or timestamps, or the promotion of a mirror may have cleared it.
+	// Forgotten is true if the snapshot only lacks the batches of a producer. That is no proof of corruption, because
+	// the producer may have expired under other settings or timestamps, or the promotion of a mirror may have cleared
+	// it.
 	Forgotten bool
 }
 
@@ -58,6 +59,7 @@ func (v Verifier) CheckWithTail(state *State, gone func(int64) bool) (*Mismatch,
 	if id, at, err := endedTxn(s, state); err != nil || id >= 0 {
 		return mismatch("the open transaction of producer %d ended at offset %d", id, at), err
 	}
+	// In the order of the IDs, so that the same files always give the same mismatch.
 	for _, id := range slices.Sorted(maps.Keys(found)) {
 		if why := state.contradictedBy(id, found[id], v.Cutoff); why != nil && found[id].LastOffset() >= v.LogStart {
 			return why, nil
@@ -76,11 +78,18 @@ func endedTxn(s *segment.Segment, state *State) (id, at int64, err error) {
 	if err != nil || !ok {
 		return -1, -1, segment.IgnoreCorrupt(err)
 	}
-	id, at = -1, -1
+	id = -1
+	at = -1
 	err = Walk(s, from.Position, func(l segment.Located) bool {
-		p := state.producers[l.Batch.ProducerID()]
-		if p != nil && p.inTxn() && l.Batch.BaseOffset() > p.txn().Offset && l.Batch.LastOffset() < state.End && ParseMarker(l.Batch).Valid {
-			id, at = p.id, l.Batch.LastOffset()
+		b := l.Batch
+		p := state.producers[b.ProducerID()]
+		if p == nil || !p.inTxn() {
+			return true
+		}
+		isDuringTxn := b.BaseOffset() > p.txn().Offset && b.LastOffset() < state.End
+		if isDuringTxn && ParseMarker(b).Valid {
+			id = p.id
+			at = b.LastOffset()
 		}
 		return id < 0
 	}, func(segment.Damage) error { return nil })
@@ -90,14 +99,18 @@ func endedTxn(s *segment.Segment, state *State) (id, at int64, err error) {
 // lastBatches returns the header of each producer's last batch below end, reading from a position on. It returns none
 // if a batch is corrupt or the segment ends before end.
 func lastBatches(s *segment.Segment, from, end int64) (map[int64]record.Batch, error) {
-	found, next := map[int64]record.Batch{}, int64(-1)
+	found := map[int64]record.Batch{}
+	next := int64(-1)
 	for at, err := range s.Batches(from, s.Size()) {
 		if err != nil && !errors.Is(err, segment.ErrCorrupt) {
 			return nil, err
 		}
 		b := at.Batch
-		if err != nil || b.Verify() != nil || next >= 0 && b.BaseOffset() != next { // the base offset has no checksum
+		if err != nil || b.Verify() != nil {
 			return nil, nil
+		}
+		if next >= 0 && b.BaseOffset() != next {
+			return nil, nil // the base offset has no checksum, so it may be corrupt
 		}
 		next = b.NextOffset()
 		if b.LastOffset() < end && b.ProducerID() >= 0 {
@@ -160,12 +173,15 @@ func findMarker(segments []*segment.Segment, p *entry, end int64) (at int64, err
 		}
 		to := min(s.Size(), from.Position+left)
 		err = s.Headers(from.Position, to, func(h segment.Header) bool {
-			if h.Control && h.ProducerID == p.id && h.First > p.txn().Offset && h.Last < end {
+			isOwnMarker := h.Control && h.ProducerID == p.id
+			isDuringTxn := h.First > p.txn().Offset && h.Last < end
+			if isOwnMarker && isDuringTxn {
 				at = h.Last
 			}
 			return at < 0 && h.Last < end
 		})
-		if left -= to - from.Position; at >= 0 || err != nil || left <= 0 {
+		left -= to - from.Position
+		if at >= 0 || err != nil || left <= 0 {
 			return at, segment.IgnoreCorrupt(err)
 		}
 	}
@@ -183,18 +199,27 @@ func (v Verifier) forgotten(state *State) (*Mismatch, error) {
 	}
 	var found *Mismatch
 	err := v.Snapshots.each(v.Snapshots.Offsets[i-1], func(p *entry) error {
-		if found != nil || p.isExpired(v.Cutoff) || state.knows(p) || p.lastOffset() < v.LogStart || segment.Floor(segments, p.lastOffset()) < 0 {
+		if found != nil {
+			return nil
+		}
+		if p.isExpired(v.Cutoff) || state.knows(p) {
+			return nil
+		}
+		isDeleted := p.lastOffset() < v.LogStart || segment.Floor(segments, p.lastOffset()) < 0
+		if isDeleted {
 			return nil
 		}
 		b, _, err := batchAt(segments, p.lastOffset())
 		if b != nil && b.ProducerID() == p.id && b.LastOffset() == p.lastOffset() {
 			q := state.producers[p.id]
-			found = lacksBatch(p.id, p.lastOffset(), q == nil || q.count == 0 || q.lastOffset() > p.lastOffset())
+			// With a later batch in a lower epoch, the producer was forgotten and has started again.
+			onlyForgotten := q == nil || q.count == 0 || q.lastOffset() > p.lastOffset()
+			found = lacksBatch(p.id, p.lastOffset(), onlyForgotten)
 		}
 		return err
 	})
 	if isUnusable(err) {
-		return nil, nil
+		return nil, nil // a missing or corrupt snapshot shows nothing about the next one
 	}
 	return found, err
 }
@@ -202,20 +227,32 @@ func (v Verifier) forgotten(state *State) (*Mismatch, error) {
 // knows reports whether s has at least the epoch and last offset of p, which comes from an earlier snapshot.
 func (s *State) knows(p *entry) bool {
 	q := s.producers[p.id]
-	return q != nil && (q.epoch > p.epoch || q.epoch == p.epoch && q.lastOffset() >= p.lastOffset())
+	switch {
+	case q == nil:
+		return false
+	case q.epoch != p.epoch:
+		return q.epoch > p.epoch
+	}
+	return q.lastOffset() >= p.lastOffset()
 }
 
 // contradictedBy returns how the header b of a producer's last batch contradicts s, or nil. A producer whose last write
 // was at or before expired may be missing from s, unless its transaction is open.
 func (s *State) contradictedBy(id int64, b record.Batch, expired int64) *Mismatch {
 	p := s.producers[id]
+	isOpen := p != nil && p.inTxn()
 	switch {
-	case b.IsTransactional() && !b.IsControl() && b.Count() > 0 && (p == nil || !p.inTxn()):
-		return mismatch("it lacks the open transaction of producer %d at offset %d", id, b.LastOffset())
-	case p == nil && b.MaxTimestamp() > expired && !b.IsControl(), p != nil && !b.IsControl() && p.lastOffset() != b.LastOffset():
-		return lacksBatch(id, b.LastOffset(), p == nil)
-	case p != nil && b.IsControl() && p.inTxn():
+	case b.IsControl() && isOpen:
 		return mismatch("the open transaction of producer %d ended at offset %d", id, b.LastOffset())
+	case b.IsControl():
+		return nil
+	case hasTxnRecords(b) && !isOpen:
+		return mismatch("it lacks the open transaction of producer %d at offset %d", id, b.LastOffset())
+	}
+	isForgotten := p == nil && b.MaxTimestamp() > expired
+	hasOtherBatch := p != nil && p.lastOffset() != b.LastOffset()
+	if isForgotten || hasOtherBatch {
+		return lacksBatch(id, b.LastOffset(), isForgotten)
 	}
 	return nil
 }
@@ -225,13 +262,20 @@ func (s *State) contradictedBy(id int64, b record.Batch, expired int64) *Mismatc
 func MayBegin(segments []*segment.Segment, id, offset int64, gone func(int64) bool) (bool, error) {
 	for scrubbed := false; ; scrubbed = true {
 		b, corrupt, err := batchAt(segments, offset)
-		if err != nil || corrupt || b == nil && gone(offset) || b != nil && b.ProducerID() == id && b.IsTransactional() {
-			return err == nil, err
-		}
-		if scrubbed {
+		switch {
+		case err != nil:
+			return false, err
+		case corrupt:
+			return true, nil
+		case b == nil && gone(offset):
+			return true, nil
+		case b != nil && b.ProducerID() == id && b.IsTransactional():
+			return true, nil
+		case scrubbed:
 			return false, nil
 		}
-		if _, err := segments[segment.Floor(segments, offset)].Scrub(nil); err != nil { // earlier corruption may mislead the lookup
+		// Earlier corruption may mislead the lookup, so it is repeated once after a scrub.
+		if _, err := segments[segment.Floor(segments, offset)].Scrub(nil); err != nil {
 			return false, err
 		}
 	}
