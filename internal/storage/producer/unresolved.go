@@ -232,7 +232,10 @@ func (s *State) applyMarker(p *entry, abort bool, b record.Batch) (t CompletedTx
 func (s *State) Resume(isOpen func(producerID, first int64) bool) {
 	for i := range s.unresolved {
 		if d := &s.unresolved[i]; d.IsPending() && !d.Recorded && isOpen(d.ProducerID, d.First.Offset) {
-			s.reopen(s.producers[d.ProducerID], d)
+			p := s.producers[d.ProducerID]
+			before := p.bytes()
+			s.reopen(p, d)
+			s.entryBytes += p.bytes() - before
 		}
 	}
 }
@@ -243,11 +246,12 @@ func (s *State) IsOpenAt(producerID, first int64) bool {
 	return p != nil && p.txn().Offset == first
 }
 
-// reopen makes d the open transaction of p again.
+// reopen makes d the open transaction of p again. The caller must count the growth of p.
 func (s *State) reopen(p *entry, d *UnresolvedTxn) {
 	d.Outcome = Ongoing
 	s.closeTxn(p) // the batches after the corrupt range may have opened one, which was a part of d
-	p.more.txn = d.First
+	// p may have been trimmed while it had no open transaction.
+	p.extend().txn = d.First
 	s.insertOpen(p)
 }
 

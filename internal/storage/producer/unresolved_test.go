@@ -115,3 +115,24 @@ func TestEndRecorded(t *testing.T) {
 		}
 	}
 }
+
+// A replay that is short of memory trims a producer whose transaction is unresolved, because that is not open.
+func TestReopenAfterTrim(t *testing.T) {
+	for name, reopen := range map[string]func(*State){
+		"by the next batch": func(s *State) { applyData(t, s, 3, 3) },
+		"by a snapshot":     func(s *State) { s.Resume(func(_, _ int64) bool { return true }) },
+	} {
+		s := NewState(0)
+		applyData(t, s, 0, 0)
+		s.ApplyMissingRange(1, 3)
+		holders := []Holder{building{new(Budget), s}}
+		if !surveyOf(holders, testTime.UnixMilli()).trim(s.Bytes()) {
+			t.Fatal("nothing was trimmed")
+		}
+		reopen(s)
+		if !s.IsOpenAt(1, 0) {
+			t.Errorf("%s: open transactions are %v, want one from offset 0", name, s.OpenTxns())
+		}
+		must(t, s.checkBytes())
+	}
+}
