@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/recovery"
 	"github.com/gregor-kafka/gregor/internal/support/filemode"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -39,8 +40,8 @@ func (g *guard) renameAside(path string) (string, error) {
 	return aside, g.SyncDir(filepath.Dir(path))
 }
 
-// copyAside durably copies a part of a file to an .aside file with the same permissions, and returns its path. It reuses
-// the copy of an interrupted run, and never replaces another file.
+// copyAside durably copies a part of a file to an .aside file with the same permissions, and returns its path. It
+// reuses the copy of an interrupted run, and never replaces another file.
 func (g *guard) copyAside(path string, position, size int64, stem string) (string, error) {
 	from, err := g.FS.OpenFile(path, os.O_RDONLY, 0)
 	if err != nil {
@@ -54,7 +55,7 @@ func (g *guard) copyAside(path string, position, size int64, stem string) (strin
 		if err != nil {
 			return "", err
 		}
-		if same {
+		if same { // the interrupted run may not have synced the rename
 			return asideName(stem, n), g.SyncDir(filepath.Dir(path))
 		}
 	}
@@ -63,6 +64,7 @@ func (g *guard) copyAside(path string, position, size int64, stem string) (strin
 	if err != nil || g.dryRun {
 		return aside, err
 	}
+	// The copy gets its name only when it is complete, so an .aside file never has just a part of the bytes.
 	to, err := g.OpenFile(aside+temporarySuffix, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, filemode.OfCopy(info.Mode()))
 	if err != nil {
 		return "", err
@@ -90,7 +92,8 @@ func hasContent(fsys vfs.FS, path string, want io.Reader) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	got, wanted := sha256.New(), sha256.New()
+	got := sha256.New()
+	wanted := sha256.New()
 	_, gotErr := io.Copy(got, io.NewSectionReader(f, 0, size))
 	_, wantedErr := io.Copy(wanted, want)
 	return string(got.Sum(nil)) == string(wanted.Sum(nil)), errors.Join(gotErr, wantedErr)
@@ -102,12 +105,30 @@ func (g *guard) overwrite(path string, position int64, data []byte) (string, err
 	if err != nil {
 		return "", err
 	}
+	if invariant.Enabled() {
+		invariant.Assert(g.checkSetAside(aside, int64(len(data))))
+	}
 	f, err := g.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
 		return "", err
 	}
 	_, err = f.WriteAt(data, position)
 	return aside, errors.Join(err, f.Sync(), f.Close())
+}
+
+// checkSetAside checks that an .aside file has all the bytes that are about to leave a log.
+func (g *guard) checkSetAside(aside string, size int64) error {
+	if g.dryRun { // copyAside writes nothing
+		return nil
+	}
+	info, err := g.FS.Stat(aside)
+	if errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("%d bytes leave a log, but %s does not exist", size, aside)
+	}
+	if err == nil && info.Size() != size { // any other error is a fault of the disk
+		return fmt.Errorf("%d bytes leave a log, but %s has %d", size, aside, info.Size())
+	}
+	return nil
 }
 
 func readAt(fsys vfs.FS, path string, position, size int64) ([]byte, error) {

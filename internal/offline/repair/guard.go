@@ -10,13 +10,14 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/recovery"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // A guard is the file system on which a repair runs the broker's storage code. It adds two rules.
 //
-// After a failed write or an interrupt, every change fails, as if the process had crashed. A broker tolerates a full disk
-// by keeping state in memory, such as the outcome of a transaction. A repair would lose that state when it exits.
+// After a failed write or an interrupt, every change fails, as if the process had crashed. A broker tolerates a full
+// disk by keeping state in memory, such as the outcome of a transaction. A repair would lose that state when it exits.
 //
 // While onAside is set, the records that recovery would delete or truncate are set aside.
 //
@@ -43,10 +44,16 @@ func (g *guard) change(op func() error) error {
 		return err
 	}
 	err := op()
-	if fault := vfs.FaultOf(err); fault > vfs.ValueFault && fault != vfs.FileFault {
+	if isSystemFault(err) {
 		g.failure = err
 	}
 	return err
+}
+
+// isSystemFault reports whether an error comes from the disk or the process, and not from the state of one file.
+func isSystemFault(err error) bool {
+	fault := vfs.FaultOf(err)
+	return fault > vfs.ValueFault && fault != vfs.FileFault
 }
 
 func (g *guard) OpenFile(name string, flag int, perm fs.FileMode) (f vfs.File, err error) {
@@ -66,7 +73,8 @@ func (g *guard) OpenFile(name string, flag int, perm fs.FileMode) (f vfs.File, e
 
 // Remove still removes unfinished output after a failure, so that a full disk gets its space back.
 func (g *guard) Remove(name string) error {
-	if g.failure != nil && (strings.HasSuffix(name, segment.CleanedSuffix) || strings.HasSuffix(name, temporarySuffix)) {
+	isUnfinished := strings.HasSuffix(name, segment.CleanedSuffix) || strings.HasSuffix(name, temporarySuffix)
+	if g.failure != nil && isUnfinished {
 		return g.FS.Remove(name)
 	}
 	if size := g.protectedSize(name); size > 0 {
@@ -75,6 +83,7 @@ func (g *guard) Remove(name string) error {
 	return g.change(func() error { return g.FS.Remove(name) })
 }
 
+// Rename replaces neither a protected file nor an .aside file. In the second case it chooses an unused name.
 func (g *guard) Rename(oldname, newname string) (err error) {
 	if size := g.protectedSize(newname); size > 0 {
 		err = g.moveAside(newname, size)
@@ -103,10 +112,16 @@ func (g *guard) SetModTime(name string, t time.Time) error {
 // is the transaction index of a missing segment.
 func (g *guard) protectedSize(path string) int64 {
 	base, kind, suffix, ok := segment.ParseName(filepath.Base(path))
-	if g.onAside == nil || !ok || suffix == segment.CleanedSuffix || strings.HasSuffix(suffix, recovery.AsideSuffix) {
+	if g.onAside == nil || !ok {
 		return 0
 	}
-	isOrphan := kind == segment.TxnIndexFile && suffix == "" && !exists(g.FS, segmentPath(filepath.Dir(path), base, segment.LogFile))
+	isUnfinished := suffix == segment.CleanedSuffix // the segments from which it was made still exist
+	isSetAside := strings.HasSuffix(suffix, recovery.AsideSuffix)
+	if isUnfinished || isSetAside {
+		return 0
+	}
+	isTxnIndex := kind == segment.TxnIndexFile && suffix == ""
+	isOrphan := isTxnIndex && !exists(g.FS, segmentPath(filepath.Dir(path), base, segment.LogFile))
 	if kind != segment.LogFile && !isOrphan {
 		return 0
 	}
@@ -145,6 +160,9 @@ func (f guardedFile) Truncate(size int64) error {
 		aside, err := f.g.copyAside(f.Name(), size, had-size, positionStem(f.Name(), size))
 		if err != nil {
 			return err
+		}
+		if invariant.Enabled() {
+			invariant.Assert(f.g.checkSetAside(aside, had-size))
 		}
 		f.g.onAside(f.Name(), aside, had-size)
 	}
