@@ -30,15 +30,23 @@ func BackupSource(ctx context.Context, repository *archive.Repository, id string
 		}
 		r := &backupReader{ctx: ctx, repository: repository, partition: stored}
 		return &Copy{
-			Name: name, TopicID: snapshot.Topic(p.Topic).UUID(), Start: stored.Start, End: stored.End, Epoch: stored.LeaderEpoch, Read: r.read, Close: func() {},
-			HistoryID: snapshot.HistoryID, Unread: unread[archive.UnreadFrom(p, stored.End)],
+			Name:      name,
+			TopicID:   snapshot.Topic(p.Topic).UUID(),
+			Start:     stored.Start,
+			End:       stored.End,
+			Epoch:     stored.LeaderEpoch,
+			HistoryID: snapshot.HistoryID,
+			Unread:    unread[archive.UnreadFrom(p, stored.End)],
+			Read:      r.read,
+			Close:     func() {},
 		}, nil
 	}
 	byID := map[uuid.UUID][]holding{}
 	for _, t := range snapshot.Topics {
 		for i := range t.Partitions {
 			p := topic.Partition{Topic: t.Name, Partition: int32(i)}
-			byID[t.UUID()] = append(byID[t.UUID()], holding{Partition: p, where: fmt.Sprintf("%v of %s", p, name), verified: true})
+			where := fmt.Sprintf("%v of %s", p, name)
+			byID[t.UUID()] = append(byID[t.UUID()], holding{Partition: p, where: where, verified: true})
 		}
 	}
 	return Source{
@@ -60,7 +68,8 @@ type backupReader struct {
 func (r *backupReader) read(offset int64) ([]byte, error) {
 	set := setFrom(r.set, offset)
 	if offset < r.from || len(set) == 0 {
-		r.from, r.set = offset, r.set[:0]
+		r.from = offset
+		r.set = r.set[:0]
 		for batches, err := range r.repository.Sets(r.ctx, r.partition, offset) {
 			if err != nil {
 				return nil, err

@@ -69,7 +69,9 @@ func partitionSource(fsys vfs.FS, path string) (Source, error) {
 	}
 	s := Source{Name: path, ClusterID: d.meta.ClusterID, dir: d.Path, metadata: d.lazyMetadata(fsys)}
 	if inactive != "" { // the checkpoints and the metadata describe another log
-		d, s.dir, s.metadata = &logDir{Dir: &startup.Dir{Path: d.Path}}, "", func() *metadata.Image { return nil }
+		d = &logDir{Dir: &startup.Dir{Path: d.Path}}
+		s.dir = ""
+		s.metadata = func() *metadata.Image { return nil }
 	}
 	s.withID = func(id uuid.UUID) []holding {
 		if topicIDIn(fsys, path) != id {
@@ -109,8 +111,8 @@ func topicIDIn(fsys vfs.FS, dir string) uuid.UUID {
 	return m.TopicID
 }
 
-// lazyMetadata returns a function that replays a source's metadata log at its first call. The result is nil if the log is
-// missing or corrupt.
+// lazyMetadata returns a function that replays a source's metadata log at its first call. The result is nil if the log
+// is missing or corrupt.
 func (d *logDir) lazyMetadata(fsys vfs.FS) func() *metadata.Image {
 	return sync.OnceValue(func() *metadata.Image {
 		if !exists(fsys, d.File(metadataPartition.String())) {
@@ -119,7 +121,12 @@ func (d *logDir) lazyMetadata(fsys vfs.FS) func() *metadata.Image {
 		view := startup.NewOverlay(fsys)
 		defer view.Close()
 		c, err := metalog.ReadCopy(metalog.Options{
-			FS: view, Dir: d.Path, NodeID: d.meta.NodeID, ClusterID: d.meta.ClusterID, Logger: slog.New(slog.DiscardHandler), Now: time.Now,
+			FS:        view,
+			Dir:       d.Path,
+			NodeID:    d.meta.NodeID,
+			ClusterID: d.meta.ClusterID,
+			Logger:    slog.New(slog.DiscardHandler),
+			Now:       time.Now,
 		})
 		if err != nil {
 			return nil
@@ -138,7 +145,8 @@ func (d *logDir) openCopy(fsys vfs.FS, p topic.Partition, path string) (*Copy, e
 	config.Compact = true // the log that is being repaired knows whether a gap is a loss
 	view := startup.NewOverlay(fsys)
 	o := d.LogOptions(p, config, nil)
-	o.FS, o.Dir = view, path
+	o.FS = view
+	o.Dir = path
 	l, err := openLog(o)
 	if err != nil {
 		return nil, errors.Join(err, view.Close())

@@ -7,18 +7,20 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
-// extend appends the batches that a source has after the log end. After a crash, a log can lose its last records without
-// a trace, and their offsets would be used again. A follower gets such records from its leader, so only the log of a
-// partition's only replica is extended.
+// extend appends the batches that a source has after the log end. After a crash, a log can lose its last records
+// without a trace, and their offsets would be used again. A follower gets such records from its leader, so only the log
+// of a partition's only replica is extended.
 func (j *job) extend() error {
 	end := j.log.Offsets().End
 	endIsKnown := j.dir.Clean && j.dir.Offset(checkpoint.RecoveryPoints, j.Partition) == end
-	if endIsKnown && !j.missing || !j.isOnlyReplica() && !j.missing {
+	mayLackRecords := j.missing || !endIsKnown && j.isOnlyReplica()
+	if !mayLackRecords {
 		return nil
 	}
 	var longest *Copy
 	for _, c := range j.copies() {
-		if j.diverged[c] || c.Start > end || c.End <= end {
+		continuesLog := c.Start <= end && end < c.End
+		if j.diverged[c] || !continuesLog {
 			continue
 		}
 		h, err := j.holeAt(nil, segment.Damage{First: end, End: c.End})
@@ -39,6 +41,7 @@ func (j *job) extend() error {
 	return j.appendFrom(longest, end)
 }
 
+// appendFrom appends the batches of a copy from an offset on, until the first one that the copy lacks.
 func (j *job) appendFrom(c *Copy, start int64) error {
 	end := start
 	for f, err := range c.walk(start, c.End, j.config.Compact) {
@@ -46,16 +49,19 @@ func (j *job) appendFrom(c *Copy, start int64) error {
 			return err
 		}
 		if f.Lost || f.First < start {
-			j.out.warn("%s: %s continues up to offset %d, but has no usable batch at offset %d", j.Path, c.Name, c.End-1, end)
+			j.out.warn("%s: %s continues up to offset %d, but has no usable batch at offset %d",
+				j.Path, c.Name, c.End-1, end)
 			break
 		}
 		if f.Batch == nil {
 			continue
 		}
-		end, j.result.bytesAdded = f.End, j.result.bytesAdded+int64(len(f.Batch))
+		end = f.End
+		j.result.bytesAdded += int64(len(f.Batch))
 		if j.fs.dryRun {
 			continue
 		}
+		// usablePart has compared the leader epochs, so the append need not limit them.
 		if _, err := j.log.AppendAsFollower(f.Batch, math.MaxInt32); err != nil {
 			return err
 		}

@@ -10,10 +10,10 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
 
-// A restore makes a log diverge. The new cluster keeps the cluster ID and the topic ID, and writes other records at the offsets that
-// the restore has left out. Only the history ID shows that a copy is from the same branch. Any other copy may supply a batch
-// only if a local checksum matches it or the batch after the hole. Leader epochs prove nothing, because both branches can have
-// the same ones, and their file may have been rebuilt or copied.
+// A restore makes a log diverge. The new cluster keeps the cluster ID and the topic ID, and writes other records at the
+// offsets that the restore has left out. Only the history ID shows that a copy is from the same branch. Any other copy
+// may supply a batch only if a local checksum matches it or the batch after the hole. Leader epochs prove nothing,
+// because both branches can have the same ones, and their file may have been rebuilt or copied.
 
 // currentEpoch returns the newest leader epoch that the partition is known to have had.
 func (j *job) currentEpoch() int32 {
@@ -40,11 +40,13 @@ func (j *job) precedesRestore(epoch int32) bool {
 	return epoch < metadata.EpochBeforeJump(j.currentEpoch())
 }
 
-// wasRestored reports whether the topic may have come from a restore. A partition that was added since has low epochs, so the others
-// count too. A topic that was created since has an ID that no earlier history has.
+// wasRestored reports whether the topic may have come from a restore. A partition that was added since has low epochs,
+// so the others count too. A topic that was created since has an ID that no earlier history has.
 func (j *job) wasRestored() bool {
 	isRestored := func(t *metadata.Topic) bool {
-		return slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return p != nil && p.LeaderEpoch >= metadata.JumpedEpochMin })
+		return slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool {
+			return p != nil && p.LeaderEpoch >= metadata.JumpedEpochMin
+		})
 	}
 	if j.assignment != nil {
 		return isRestored(j.dir.image.Topic(j.Partition.Topic))
@@ -57,27 +59,39 @@ func (j *job) wasRestored() bool {
 
 // whyDiverged returns why a copy may be from the other branch of a restore, or "".
 func (j *job) whyDiverged(c *Copy) string {
-	own, other, epoch := "", c.HistoryID, c.Epoch
+	own := ""
 	if j.dir.image != nil {
 		own = lineage.Of(j.dir.image).ID
 	}
-	if image := c.source.metadata(); image != nil {
-		other = lineage.Of(image).ID
-		if t := image.TopicByID(c.TopicID); t != nil && int(j.Partition.Partition) < len(t.Partitions) && t.Partitions[j.Partition.Partition] != nil {
-			epoch = max(epoch, t.Partitions[j.Partition.Partition].LeaderEpoch)
-		}
-	}
+	other, epoch := c.history(j.Partition.Partition)
 	switch {
 	case differ(own, other):
 		return "a restore lies between its cluster and this one"
 	case j.assignment != nil && j.precedesRestore(epoch):
 		return "it is from before this directory was restored, recovered or mirrored"
 	case c.Unread && j.wasRestored():
-		return "it could not read this partition, so it may have records from before this directory was restored, recovered or mirrored"
+		return "it could not read this partition, so it may have records from before this directory was restored, " +
+			"recovered or mirrored"
 	case (own == "" || other == "") && j.wasRestored():
-		return "no metadata log or history ID shows whether it is from before this directory was restored, recovered or mirrored"
+		return "no metadata log or history ID shows whether it is from before this directory was restored, " +
+			"recovered or mirrored"
 	}
 	return ""
+}
+
+// history returns the history ID of the copy's cluster, or "", and the newest leader epoch that its source knows for
+// the partition with an index.
+func (c *Copy) history(index int32) (id string, epoch int32) {
+	image := c.source.metadata()
+	if image == nil {
+		return c.HistoryID, c.Epoch
+	}
+	epoch = c.Epoch
+	t := image.TopicByID(c.TopicID)
+	if t != nil && int(index) < len(t.Partitions) && t.Partitions[index] != nil {
+		epoch = max(epoch, t.Partitions[index].LeaderEpoch)
+	}
+	return lineage.Of(image).ID, epoch
 }
 
 // differ reports whether two values are both known and not equal.
@@ -114,7 +128,13 @@ func (h *hole) hadBatch(b record.Batch) bool {
 	if was == nil || b.BaseOffset() != h.First {
 		return false
 	}
-	return logmatch.SameRecords(was, b) || was.LeaderEpoch() == b.LeaderEpoch() && was.MaxTimestamp() == b.MaxTimestamp() && logmatch.Resembles(was, b)
+	if logmatch.SameRecords(was, b) {
+		return true
+	}
+	// The corruption may be in the header itself.
+	sameEpoch := was.LeaderEpoch() == b.LeaderEpoch()
+	sameTimestamp := was.MaxTimestamp() == b.MaxTimestamp()
+	return sameEpoch && sameTimestamp && logmatch.Resembles(was, b)
 }
 
 // epochMayBeGuessed reports whether leader-epoch-checkpoint may have been rebuilt after an offset was lost. Such a file
@@ -122,7 +142,9 @@ func (h *hole) hadBatch(b record.Batch) bool {
 func (j *job) epochMayBeGuessed(offset int64) bool {
 	for _, l := range j.knownLosses {
 		if l.First <= offset && offset < l.End {
-			return !slices.ContainsFunc(j.epochs, func(e checkpoint.EpochEntry) bool { return l.First <= e.StartOffset && e.StartOffset < l.End })
+			return !slices.ContainsFunc(j.epochs, func(e checkpoint.EpochEntry) bool {
+				return l.First <= e.StartOffset && e.StartOffset < l.End
+			})
 		}
 	}
 	return false
