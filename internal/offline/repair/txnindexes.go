@@ -44,8 +44,8 @@ func (j *job) verifyTxnIndex(v *commitlog.CleanerView, s commitlog.CleanSegment)
 			kept = append(kept, a)
 		}
 	}
-	// The verification corrects only entries that mislead a reader, but gregor check reports every wrong field. So remove
-	// all entries that the batches can reproduce, and let a second verification rebuild them.
+	// The verification corrects only entries that mislead a reader, but gregor check reports every wrong field. So
+	// remove all entries that the batches can reproduce, and let a second verification rebuild them.
 	if len(kept) == len(underivable) && !j.findings.isCorrupt(s.Path(segment.TxnIndexFile)) {
 		return nil
 	}
@@ -56,7 +56,8 @@ func (j *job) verifyTxnIndex(v *commitlog.CleanerView, s commitlog.CleanSegment)
 	return verify()
 }
 
-// underivableEntries returns the entries of a segment's transaction index that begin before the local log, or lack their marker.
+// underivableEntries returns the entries of a segment's transaction index that begin before the local log, or lack
+// their marker.
 func (j *job) underivableEntries(s *segment.Segment) ([]segment.AbortedTxn, error) {
 	stored, _, err := s.StoredAborted()
 	if err != nil || len(stored) == 0 {
@@ -71,7 +72,9 @@ func (j *job) underivableEntries(s *segment.Segment) ([]segment.AbortedTxn, erro
 		return true
 	})
 	start := j.log.Offsets().LocalStart()
-	return slices.DeleteFunc(slices.Clone(stored), func(a segment.AbortedTxn) bool { return a.FirstOffset >= start && !unmarked[a.LastOffset] }), err
+	return slices.DeleteFunc(slices.Clone(stored), func(a segment.AbortedTxn) bool {
+		return a.FirstOffset >= start && !unmarked[a.LastOffset]
+	}), err
 }
 
 // hasBatchOf reports whether the log has a batch of a transaction, or the tier may have one.
@@ -80,7 +83,9 @@ func (j *job) hasBatchOf(a segment.AbortedTxn) (found bool, _ error) {
 		return true, nil
 	}
 	segments := j.handles()
-	for _, s := range segments[max(0, segment.Floor(segments, a.FirstOffset)) : segment.Floor(segments, a.LastOffset)+1] {
+	first := max(0, segment.Floor(segments, a.FirstOffset))
+	last := segment.Floor(segments, a.LastOffset)
+	for _, s := range segments[first : last+1] {
 		err := s.Headers(0, s.Size(), func(h segment.Header) bool {
 			found = h.ProducerID == a.ProducerID && a.FirstOffset <= h.Last && h.Last <= a.LastOffset
 			return !found && h.Last < a.LastOffset
