@@ -12,7 +12,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
-// correctMisplacedFiles handles the .log files whose batches are valid, but belong under another name or to another log.
+// correctMisplacedFiles handles the .log files whose batches are valid, but belong under another name or to another
+// log.
 func (j *job) correctMisplacedFiles(bases []int64) error {
 	if !slices.ContainsFunc(j.findings, func(f check.Finding) bool { return f.Severity == check.Damage }) {
 		return nil
@@ -46,8 +47,8 @@ func homeOf(b record.Batch, bases []int64) int {
 	return later - 1
 }
 
-// isExchanged reports whether the file at the position i, whose first batch belongs at home, has exchanged its name with that file.
-// An empty file does not show where it belongs, so a source must then confirm the batch.
+// isExchanged reports whether the file at the position i, whose first batch belongs at home, has exchanged its name
+// with that file. An empty file does not show where it belongs, so a source must then confirm the batch.
 func (j *job) isExchanged(bases []int64, i, home int, first record.Batch) (bool, error) {
 	info, err := j.fs.Stat(segmentPath(j.Path, bases[home], segment.LogFile))
 	if err != nil {
@@ -78,7 +79,8 @@ func (j *job) firstBatch(base int64) (first record.Batch, _ error) {
 
 // exchange gives two .log files each other's names. An interruption leaves one of them as an .aside file.
 func (j *job) exchange(base, otherBase int64) error {
-	path, other := segmentPath(j.Path, base, segment.LogFile), segmentPath(j.Path, otherBase, segment.LogFile)
+	path := segmentPath(j.Path, base, segment.LogFile)
+	other := segmentPath(j.Path, otherBase, segment.LogFile)
 	j.out.step(Correct, path, "it has exchanged its name with %s", filepath.Base(other))
 	aside, err := j.fs.renameAside(other)
 	if err == nil {
@@ -101,8 +103,9 @@ func (j *job) setAsideForeignSegments(bases []int64) error {
 		if i+1 < len(bases) {
 			end = bases[i+1]
 		}
+		end = max(end, base+1) // the checkpoints may lag behind the active segment
 		for _, c := range j.sameBranchCopies() {
-			foreign, err := j.isForeign(c, base, max(end, base+1))
+			foreign, err := j.isForeign(c, base, end)
 			if err != nil {
 				return err
 			}
@@ -110,7 +113,8 @@ func (j *job) setAsideForeignSegments(bases []int64) error {
 				continue
 			}
 			path := segmentPath(j.Path, base, segment.LogFile)
-			if err := j.recordLoss(base, max(end, base+1)); err != nil {
+			// The loss is recorded first, so that an interruption leaves no gap that looks like compaction.
+			if err := j.recordLoss(base, end); err != nil {
 				return err
 			}
 			aside, err := j.fs.renameAside(path)
@@ -120,14 +124,17 @@ func (j *job) setAsideForeignSegments(bases []int64) error {
 			if err != nil {
 				return err
 			}
-			j.out.step(SetAside, path, "the whole file to %s: it has the batches of another log, and %s has the right ones", filepath.Base(aside), c.Name)
+			j.out.step(SetAside, path,
+				"the whole file to %s: it has the batches of another log, and %s has the right ones",
+				filepath.Base(aside), c.Name)
 			break
 		}
 	}
 	return nil
 }
 
-// isForeign reports whether a segment differs from a copy that has all its offsets, and a local file agrees with the copy.
+// isForeign reports whether a segment differs from a copy that has all its offsets, and a local file agrees with the
+// copy.
 func (j *job) isForeign(c *Copy, base, end int64) (bool, error) {
 	first, err := j.firstBatch(base)
 	if err != nil || first == nil {
@@ -139,8 +146,10 @@ func (j *job) isForeign(c *Copy, base, end int64) (bool, error) {
 		return false, err
 	}
 	entries, _ := files.DecodeOffsets(data, base)
-	size, indexMatches := int64(0), false
-	for f, err := range c.walk(max(base, j.dir.Offset(checkpoint.LogStartOffsets, j.Partition)), end, j.config.Compact) {
+	logStart := j.dir.Offset(checkpoint.LogStartOffsets, j.Partition)
+	var size int64 // of the copy's batches so far
+	indexMatches := false
+	for f, err := range c.walk(max(base, logStart), end, j.config.Compact) {
 		if err != nil || f.Lost || logmatch.SameContent(f.Batch, first) {
 			return false, err
 		}
@@ -157,7 +166,10 @@ func (j *job) isForeign(c *Copy, base, end int64) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if had, known := j.dir.Sizes[j.Partition][base]; known && had != info.Size() && (had == size || j.dir.Offset(checkpoint.LogStartOffsets, j.Partition) > base) {
+	had, known := j.dir.Sizes[j.Partition][base]
+	sizeHasChanged := known && had != info.Size()
+	sizeFitsCopy := had == size || logStart > base // size lacks the batches below the log start offset
+	if sizeHasChanged && sizeFitsCopy {
 		return true, nil
 	}
 	return j.timeIndexMatches(c, base)

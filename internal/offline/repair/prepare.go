@@ -18,14 +18,16 @@ import (
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
-// shouldRecreate reports whether a missing partition directory is created. A tiered partition, and a replicated one without
-// a source, are left to the broker, which gets their records from elsewhere.
+// shouldRecreate reports whether a missing partition directory is created. A tiered partition, and a replicated one
+// without a source, are left to the broker, which gets their records from elsewhere.
 func (j *job) shouldRecreate() bool {
 	if j.config.Tiered {
 		return false
 	}
 	hasRecords := func(c *Copy) bool { return c.End > c.Start }
-	if slices.ContainsFunc(j.sameBranchCopies(), hasRecords) || j.isOnlyReplica() && j.dir.isCheckpointed(j.Partition) {
+	// An only replica is recreated even without a source, so that the offsets in the checkpoints are not used again.
+	wasOnlyCopy := j.isOnlyReplica() && j.dir.isCheckpointed(j.Partition)
+	if slices.ContainsFunc(j.sameBranchCopies(), hasRecords) || wasOnlyCopy {
 		return true
 	}
 	for _, c := range j.copies() {
@@ -120,24 +122,30 @@ func (j *job) recordLoss(first, end int64) error {
 }
 
 func (j *job) createEmptySegment(base int64) error {
-	f, err := j.fs.OpenFile(segmentPath(j.Path, base, segment.LogFile), os.O_WRONLY|os.O_CREATE|os.O_EXCL, filemode.File)
+	path := segmentPath(j.Path, base, segment.LogFile)
+	f, err := j.fs.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, filemode.File)
 	if err != nil {
 		return err
 	}
 	return errors.Join(f.Sync(), f.Close(), j.fs.SyncDir(j.Path))
 }
 
-// createFirstSegment records the loss of a whole log. Unlike recovery, it can take the log start offset from the sources.
+// createFirstSegment records the loss of a whole log. Unlike recovery, it can take the log start offset from the
+// sources.
 func (j *job) createFirstSegment() error {
 	indexes, err := listFiles(j.fs, j.Path, files.OffsetIndexFile)
-	if err != nil || len(indexes) > 0 || len(j.epochs) > 0 || j.config.Tiered {
-		return err // recovery knows where this log starts
+	recoveryKnowsStart := len(indexes) > 0 || len(j.epochs) > 0 || j.config.Tiered
+	if err != nil || recoveryKnowsStart {
+		return err
 	}
-	start, end := j.dir.Offset(checkpoint.LogStartOffsets, j.Partition), j.dir.recordedEnd(j.Partition)
+	start := j.dir.Offset(checkpoint.LogStartOffsets, j.Partition)
+	end := j.dir.recordedEnd(j.Partition)
 	if copies := j.sameBranchCopies(); start == 0 && len(copies) > 0 {
 		start = slices.MinFunc(copies, func(a, b *Copy) int { return cmp.Compare(a.Start, b.Start) }).Start
 	}
-	if end > 0 && start >= end || start == 0 && end == 0 {
+	allWereDeleted := end > 0 && start >= end
+	neverHadRecords := start == 0 && end == 0
+	if allWereDeleted || neverHadRecords {
 		return nil
 	}
 	if start < end {
@@ -146,7 +154,8 @@ func (j *job) createFirstSegment() error {
 	if err != nil {
 		return err
 	}
-	j.out.step(Rebuild, segmentPath(j.Path, start, segment.LogFile), "an empty segment takes the place of the missing ones")
+	j.out.step(Rebuild, segmentPath(j.Path, start, segment.LogFile),
+		"an empty segment takes the place of the missing ones")
 	return j.createEmptySegment(start)
 }
 
@@ -177,28 +186,22 @@ func (s *epochSuspect) fits(epoch int32) bool { return s.before <= epoch && epoc
 // leaderEpochPosition is the position of the leader epoch in a batch. The checksum does not cover that field.
 const leaderEpochPosition = 12
 
-// correctEpochs restores a batch's leader epoch from leader-epoch-checkpoint, if something else contradicts the batch too.
-// Otherwise the file counts as wrong.
+// correctEpochs restores a batch's leader epoch from leader-epoch-checkpoint, if something else contradicts the batch
+// too. Otherwise the file counts as wrong.
 func (j *job) correctEpochs(bases []int64) error {
 	suspects, err := j.findEpochSuspects(bases)
 	if err != nil {
 		return err
 	}
 	for _, s := range suspects {
-		ahead := j.dir.Clean && j.assignment != nil && s.epoch > j.assignment.LeaderEpoch && s.want <= j.assignment.LeaderEpoch
-		wrong := !s.fits(s.epoch) || ahead
-		for _, c := range j.copies() {
-			b, err := c.batchAt(s.offset)
-			if err != nil {
-				return err
-			}
-			wrong = wrong || logmatch.SameRecords(b, s.header) && b.LeaderEpoch() == s.want
+		wrong, err := j.isContradicted(&s)
+		if err != nil {
+			return err
 		}
-		lastAlone := len(suspects) == 1 && s.after == math.MaxInt32 && s.epoch > s.want // nothing shows which of the two is right
-		inOrder := s.lowest <= s.epoch && s.epoch <= s.highest                          // otherwise no checkpoint can describe the batches
-		if !wrong && !lastAlone && inOrder && !j.epochsWrong && !j.config.Tiered && j.findings.isCorrupt(s.path) {
+		if !wrong && !j.epochsWrong && j.blamesCheckpoint(&s, len(suspects)) {
 			j.epochsWrong = true
-			j.out.step(Rebuild, j.file(checkpoint.LeaderEpochs), "it has leader epoch %d at offset %d, but the batches have %d", s.want, s.offset, s.epoch)
+			j.out.step(Rebuild, j.file(checkpoint.LeaderEpochs),
+				"it has leader epoch %d at offset %d, but the batches have %d", s.want, s.offset, s.epoch)
 		}
 		if !s.fits(s.epoch) && !s.fits(s.want) {
 			s.want = s.before // as in a rebuilt file
@@ -206,13 +209,47 @@ func (j *job) correctEpochs(bases []int64) error {
 		if !wrong || !s.fits(s.want) {
 			continue
 		}
-		_, err := j.fs.overwrite(s.path, s.position+leaderEpochPosition, binary.BigEndian.AppendUint32(nil, uint32(s.want)))
-		if err != nil {
+		field := binary.BigEndian.AppendUint32(nil, uint32(s.want))
+		if _, err := j.fs.overwrite(s.path, s.position+leaderEpochPosition, field); err != nil {
 			return err
 		}
-		j.out.step(Correct, s.path, "the batch at offset %d has leader epoch %d instead of %d", s.offset, s.epoch, s.want)
+		j.out.step(Correct, s.path, "the batch at offset %d has leader epoch %d instead of %d",
+			s.offset, s.epoch, s.want)
 	}
 	return nil
+}
+
+// isContradicted reports whether its neighbors, the metadata log or a source contradict the epoch of a suspect.
+func (j *job) isContradicted(s *epochSuspect) (bool, error) {
+	wrong := !s.fits(s.epoch)
+	if j.dir.Clean && j.assignment != nil { // after a crash, the metadata log may lack the newest epochs
+		newest := j.assignment.LeaderEpoch
+		onlyBatchIsAhead := s.epoch > newest && s.want <= newest
+		wrong = wrong || onlyBatchIsAhead
+	}
+	for _, c := range j.copies() {
+		b, err := c.batchAt(s.offset)
+		if err != nil {
+			return false, err
+		}
+		wrong = wrong || logmatch.SameRecords(b, s.header) && b.LeaderEpoch() == s.want
+	}
+	return wrong, nil
+}
+
+// blamesCheckpoint reports whether a suspect that nothing else contradicts shows that leader-epoch-checkpoint must be
+// rebuilt. count is the number of all suspects.
+func (j *job) blamesCheckpoint(s *epochSuspect, count int) bool {
+	isLastBatch := s.after == math.MaxInt32
+	switch {
+	case count == 1 && isLastBatch && s.epoch > s.want:
+		return false // nothing shows which of the two is right
+	case s.epoch < s.lowest || s.epoch > s.highest:
+		return false // no checkpoint can describe the batches
+	case j.config.Tiered:
+		return false // only that file has the epochs of the remote records
+	}
+	return j.findings.isCorrupt(s.path)
 }
 
 // findEpochSuspects returns the suspects among the batches that have a finding.
@@ -230,13 +267,18 @@ func (j *job) findEpochSuspects(bases []int64) (suspects []epochSuspect, _ error
 	if len(reported) == 0 {
 		return nil, nil
 	}
-	previous, wasSuspect := int32(0), false
-	agreed, bounded := int32(0), 0 // the epoch of the last batch that agrees with the file, and the number of suspects before it
+	var (
+		previous   int32 // the epoch of the previous batch
+		wasSuspect bool  // that batch is the last suspect
+		agreed     int32 // the epoch of the last batch that agrees with the file
+		bounded    int   // the number of suspects before that batch
+	)
 	for i, base := range bases {
 		path := segmentPath(j.Path, base, segment.LogFile)
 		err := scanFile(j.fs, j.Path, base, func(span files.Span) bool {
 			b := span.Batch
-			if span.Err != nil || b.Magic() < 2 || b.LeaderEpoch() == -1 || homeOf(b, bases) != i {
+			hasEpoch := span.Err == nil && b.Magic() >= 2 && b.LeaderEpoch() != -1
+			if !hasEpoch || homeOf(b, bases) != i { // with a wrong offset, the file says nothing about the batch
 				return true
 			}
 			if wasSuspect {
@@ -245,7 +287,12 @@ func (j *job) findEpochSuspects(bases []int64) (suspects []epochSuspect, _ error
 			want, _ := j.storedEpoch(b.LastOffset())
 			wasSuspect = want >= 0 && want != b.LeaderEpoch() && reported[place{path, span.Position}]
 			if wasSuspect {
-				suspects = append(suspects, epochSuspect{path, span.Position, b.BaseOffset(), logmatch.Header(b), b.LeaderEpoch(), want, previous, math.MaxInt32, agreed, math.MaxInt32})
+				suspects = append(suspects, epochSuspect{
+					path: path, position: span.Position, offset: b.BaseOffset(), header: logmatch.Header(b),
+					epoch: b.LeaderEpoch(), want: want,
+					before: previous, after: math.MaxInt32,
+					lowest: agreed, highest: math.MaxInt32,
+				})
 			}
 			if want == b.LeaderEpoch() {
 				agreed = want
