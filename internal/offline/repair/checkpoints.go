@@ -18,18 +18,23 @@ func (d *logDir) writeCheckpoints(g *guard, out *Report) error {
 	if err := d.writeOwnLogStarts(g, out); err != nil {
 		return err
 	}
+	// Startup would apply gregor-truncations to the new entries too, so the file is folded into the checkpoints.
 	truncated := exists(g, d.File(checkpoint.Truncations))
 	for _, name := range startup.Checkpoints {
 		path := d.File(name)
 		entries, stale := d.entriesFor(name)
 		reason := "it does not match the logs"
-		if i := slices.IndexFunc(d.findings.corruptFiles(), func(f check.Finding) bool { return f.File == path }); i >= 0 {
-			stale, reason = true, d.findings.corruptFiles()[i].Message
+		corrupt := d.findings.corruptFiles()
+		if i := slices.IndexFunc(corrupt, func(f check.Finding) bool { return f.File == path }); i >= 0 {
+			stale = true
+			reason = corrupt[i].Message
 		}
-		if name == checkpoint.HighWatermarks && !stale && !exists(g, path) && exists(g, d.File(checkpoint.RecoveryPoints)) {
-			stale, reason = true, "it is missing, and brokers write it together with the recovery points"
+		if !stale && name == checkpoint.HighWatermarks && d.lacksOnlyHighWatermarks(g) {
+			stale = true
+			reason = "it is missing, and brokers write it together with the recovery points"
 		}
-		if !stale && !(truncated && name != checkpoint.CleanerOffsets) {
+		hasTruncations := truncated && name != checkpoint.CleanerOffsets
+		if !stale && !hasTruncations {
 			continue
 		}
 		out.step(Rebuild, path, "%s", reason)
@@ -37,12 +42,17 @@ func (d *logDir) writeCheckpoints(g *guard, out *Report) error {
 			return err
 		}
 	}
-	if truncated {
+	if truncated { // only now, because until then the checkpoints are wrong without it
 		if err := d.remove(g, checkpoint.Truncations); err != nil {
 			return err
 		}
 	}
 	return d.reviseShutdown(g, out)
+}
+
+// lacksOnlyHighWatermarks reports whether the high watermarks are missing although the recovery points exist.
+func (d *logDir) lacksOnlyHighWatermarks(g *guard) bool {
+	return !exists(g, d.File(checkpoint.HighWatermarks)) && exists(g, d.File(checkpoint.RecoveryPoints))
 }
 
 func (d *logDir) remove(g *guard, name string) error {
@@ -55,6 +65,7 @@ func (d *logDir) entriesFor(name string) (entries startup.Offsets, stale bool) {
 	entries = startup.Offsets{}
 	maps.Copy(entries, d.Effective[name])
 	maps.DeleteFunc(entries, func(_ topic.Partition, offset int64) bool { return offset < 0 })
+	// The entry of a partition that is in another directory of the broker describes no log here.
 	for _, other := range d.node {
 		for _, p := range other.partitions {
 			if other != d && !d.listed[p.Partition] {
@@ -73,11 +84,17 @@ func (d *logDir) entriesFor(name string) (entries startup.Offsets, stale bool) {
 		} else {
 			delete(entries, p.Partition)
 		}
+		differs := stored != offset
 		switch name {
 		case checkpoint.LogStartOffsets:
-			stale = stale || listed && (!isStored || stored != offset) || stored > p.result.start.Offset
+			// Without the right entry, Kafka serves deleted records or hides records that were not deleted.
+			isWrong := listed && (!isStored || differs)
+			isTooHigh := stored > p.result.start.Offset
+			stale = stale || isWrong || isTooHigh
 		default: // a missing entry only causes work
-			stale = stale || isStored && stored != offset || len(p.result.Steps) > 0 && listed && stored != offset
+			isRepaired := len(p.result.Steps) > 0
+			mustMatch := isStored || isRepaired && listed
+			stale = stale || mustMatch && differs
 		}
 	}
 	return entries, stale
@@ -87,14 +104,17 @@ func (d *logDir) entriesFor(name string) (entries startup.Offsets, stale bool) {
 func (p *partition) entryFor(name string, old startup.Offsets) (offset int64, listed bool) {
 	r := &p.result
 	offset, listed = old[p.Partition]
+	isRepaired := len(r.Steps) > 0
+	lostAfterShutdown := !listed && p.dir.Clean
+	endIsCommitted := p.isOnlyReplica() && (lostAfterShutdown || isRepaired) // no other replica has to confirm it
 	switch {
 	case name == checkpoint.LogStartOffsets:
 		return r.start.Offset, r.startListed
-	case name == checkpoint.RecoveryPoints && (p.dir.Clean || len(r.Steps) > 0):
-		return r.end, true
+	case name == checkpoint.RecoveryPoints && (p.dir.Clean || isRepaired):
+		return r.end, true // the shutdown or the repair has synced the whole log
 	case name == checkpoint.RecoveryPoints && offset > r.end:
 		return r.recoveryPoint, true
-	case name == checkpoint.HighWatermarks && p.isOnlyReplica() && (!listed && p.dir.Clean || len(r.Steps) > 0):
+	case name == checkpoint.HighWatermarks && endIsCommitted:
 		return r.end, true
 	case name == checkpoint.CleanerOffsets && offset > r.end:
 		return r.start.Offset, true
@@ -109,7 +129,8 @@ func (d *logDir) writeOwnLogStarts(g *guard, out *Report) error {
 	if readFailure(err) != nil || !exists(g, path) {
 		return err
 	}
-	entries, stale := map[topic.Partition]checkpoint.LogStart{}, err != nil
+	stale := err != nil // the file is corrupt
+	entries := map[topic.Partition]checkpoint.LogStart{}
 	maps.Copy(entries, table.Entries)
 	for _, p := range d.partitions {
 		if !p.result.loaded {
@@ -134,19 +155,24 @@ func (d *logDir) reviseShutdown(g *guard, out *Report) error {
 	if slices.ContainsFunc(d.partitions, func(p *partition) bool { return p.result.failed }) {
 		return nil // the next run needs the file sizes
 	}
-	if len(d.Sizes) > 0 && slices.ContainsFunc(d.partitions, func(p *partition) bool { return p.changedSinceShutdown(g) }) {
-		out.step(Rebuild, d.File(checkpoint.CleanState), "it describes the files before the repair; the next shutdown writes it again")
+	hasChanged := func(p *partition) bool { return p.changedSinceShutdown(g) }
+	if len(d.Sizes) > 0 && slices.ContainsFunc(d.partitions, hasChanged) {
+		out.step(Rebuild, d.File(checkpoint.CleanState),
+			"it describes the files before the repair; the next shutdown writes it again")
 		if err := d.remove(g, checkpoint.CleanState); err != nil {
 			return err
 		}
 	}
-	lostReplicated := slices.ContainsFunc(d.partitions, func(p *partition) bool { return len(p.result.Lost) > 0 && !p.isOnlyReplica() })
+	lostReplicated := slices.ContainsFunc(d.partitions, func(p *partition) bool {
+		return len(p.result.Lost) > 0 && !p.isOnlyReplica()
+	})
 	if !lostReplicated || d.BrokerEpoch == checkpoint.UnknownBrokerEpoch {
 		return nil
 	}
 	// The controller trusts a broker with the epoch of its last registration to have all its records (KIP-966).
 	path := d.File(checkpoint.CleanShutdown)
-	out.step(Correct, path, "without the broker epoch, the controller prefers other replicas to those that have lost records")
+	out.step(Correct, path,
+		"without the broker epoch, the controller prefers other replicas to those that have lost records")
 	return checkpoint.WriteCleanShutdown(g, path, checkpoint.UnknownBrokerEpoch)
 }
 
@@ -163,8 +189,8 @@ func (p *partition) changedSinceShutdown(g *guard) bool {
 	return false
 }
 
-// warnAboutAbsent names the partitions that had records at a clean shutdown but have no directory, if the metadata cannot
-// tell whether they belong here.
+// warnAboutAbsent names the partitions that had records at a clean shutdown but have no directory, if the metadata
+// cannot tell whether they belong here.
 func (d *logDir) warnAboutAbsent(out *Report) {
 	if !d.Clean || d.knowsNode() {
 		return
@@ -172,7 +198,8 @@ func (d *logDir) warnAboutAbsent(out *Report) {
 	points := d.Stored[checkpoint.RecoveryPoints]
 	for _, p := range slices.SortedFunc(maps.Keys(points), topic.Partition.Compare) {
 		if points[p] > 0 && !slices.ContainsFunc(d.node, func(other *logDir) bool { return other.listed[p] }) {
-			out.warn("%s: the checkpoints list this partition up to offset %d, but it has no directory; if it belongs here, create the empty directory and repeat the command",
+			out.warn("%s: the checkpoints list this partition up to offset %d, but it has no directory; "+
+				"if it belongs here, create the empty directory and repeat the command",
 				d.File(p.String()), points[p])
 		}
 	}

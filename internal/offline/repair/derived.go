@@ -17,16 +17,26 @@ import (
 // isDerived reports whether a file can be rebuilt from the batches.
 func isDerived(path string) bool {
 	kind, _ := files.Classify(path)
-	return slices.Contains([]files.Kind{files.OffsetIndexFile, files.TimeIndexFile, files.TxnIndexFile, files.ProducerSnapshot, files.EpochCheckpoint}, kind)
+	switch kind {
+	case files.OffsetIndexFile, files.TimeIndexFile, files.TxnIndexFile, files.ProducerSnapshot, files.EpochCheckpoint:
+		return true
+	}
+	return false
 }
 
-// compareStarts warns if a clean shutdown has left two different log start offsets. The checkpoint wins, as in a broker.
+// compareStarts warns if a clean shutdown has left two different log start offsets. The checkpoint wins, as in a
+// broker.
 func (j *job) compareStarts() {
 	suspect := j.dir.findings.isCorrupt(j.dir.File(checkpoint.LogStartOffsets)) || len(j.findings.corruptFiles()) > 0
-	if !suspect || !j.dir.Clean || j.config.Tiered || len(j.epochs) == 0 || j.findings.isCorrupt(j.file(checkpoint.LeaderEpochs)) {
+	// A crash can come between the writes of the two files, and a tiered log keeps the epochs of its remote records.
+	mustAgree := j.dir.Clean && !j.config.Tiered
+	hasEpochs := len(j.epochs) > 0 && !j.findings.isCorrupt(j.file(checkpoint.LeaderEpochs))
+	if !suspect || !mustAgree || !hasEpochs {
 		return
 	}
-	now, was, start := j.log.Epochs(), j.epochs[0].StartOffset, j.log.Offsets().LogStart
+	now := j.log.Epochs()
+	was := j.epochs[0].StartOffset
+	start := j.log.Offsets().LogStart
 	if len(now) == 0 || now[0].StartOffset == was || now[0].StartOffset != start {
 		return
 	}
@@ -47,7 +57,8 @@ func (j *job) planDerived() error {
 	j.reportDerived()
 	// Kafka does not replay a log after a clean shutdown, so it would forget the producers and their open transactions.
 	path := j.file(producer.SnapshotName(j.log.Offsets().End))
-	if j.dir.Clean && len(j.out.Steps) == 0 && j.log.NumProducers() > 0 && !exists(j.fs, path) {
+	staysAsClosed := j.dir.Clean && len(j.out.Steps) == 0
+	if staysAsClosed && j.log.NumProducers() > 0 && !exists(j.fs, path) {
 		j.out.step(Rebuild, path, "the producer snapshot of the last shutdown is missing")
 	}
 	return nil
@@ -66,15 +77,17 @@ func (j *job) reportDerived() {
 		}
 	}
 	if contradictions > 1 && !explained && len(j.out.Steps) > 0 {
-		j.out.warn("%s: several files contradict batches that are valid, so a .log file may belong to another partition; compare it with a replica or a backup", j.Path)
+		j.out.warn("%s: several files contradict batches that are valid, "+
+			"so a .log file may belong to another partition; compare it with a replica or a backup", j.Path)
 	}
 }
 
 // rebuildDerived closes the log, and rebuilds the files that the check still finds corrupt.
 func (j *job) rebuildDerived() error {
 	j.reportDerived()
-	if len(j.out.Steps) == 0 {
-		j.out.step(Rebuild, j.file(producer.SnapshotName(j.log.Offsets().End)), "the producer snapshot of the last shutdown is missing")
+	if len(j.out.Steps) == 0 { // the job runs only if the rehearsal had a step, so it was that of planDerived
+		j.out.step(Rebuild, j.file(producer.SnapshotName(j.log.Offsets().End)),
+			"the producer snapshot of the last shutdown is missing")
 	}
 	var snapshots []int64
 	err := j.reopen(func() (err error) {
@@ -98,7 +111,8 @@ func (j *job) rebuildDerived() error {
 	if err := errors.Join(j.readRecorded(), j.log.close()); err != nil {
 		return err
 	}
-	if stored, err := checkpoint.ReadEpochs(j.fs, j.file(checkpoint.LeaderEpochs)); err != nil || !slices.Equal(stored, epochs) {
+	stored, err := checkpoint.ReadEpochs(j.fs, j.file(checkpoint.LeaderEpochs))
+	if err != nil || !slices.Equal(stored, epochs) {
 		err = checkpoint.WriteEpochs(j.fs, j.file(checkpoint.LeaderEpochs), epochs)
 		if err != nil {
 			return err
@@ -107,8 +121,8 @@ func (j *job) rebuildDerived() error {
 	return j.fs.SyncDir(j.Path)
 }
 
-// discardDerived checks the closed log. It rebuilds the corrupt offset and time indexes, and removes the corrupt files that
-// need an open log to be rebuilt. It returns the offsets of the removed producer snapshots.
+// discardDerived checks the closed log. It rebuilds the corrupt offset and time indexes, and removes the corrupt files
+// that need an open log to be rebuilt. It returns the offsets of the removed producer snapshots.
 func (j *job) discardDerived() (snapshots []int64, _ error) {
 	if j.epochsWrong {
 		err := j.fs.Remove(j.file(checkpoint.LeaderEpochs))
@@ -120,18 +134,21 @@ func (j *job) discardDerived() (snapshots []int64, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	rebuilt := int64(-1)
+	rebuilt := int64(-1) // the last segment whose indexes were rebuilt; the findings are sorted by file
 	for _, f := range findings(report.Findings).corruptFiles() {
 		kind, base := files.Classify(f.File)
 		switch {
 		case filepath.Dir(f.File) != j.Path || !isDerived(f.File):
 		case kind == files.EpochCheckpoint && j.config.Tiered: // only this file has the epochs of the remote records
 		case kind == files.ProducerSnapshot:
-			snapshots, err = append(snapshots, base), j.fs.Remove(f.File)
+			snapshots = append(snapshots, base)
+			err = j.fs.Remove(f.File)
 		case kind == files.EpochCheckpoint || !exists(j.fs, segmentPath(j.Path, base, segment.LogFile)):
 			err = readFailure(j.fs.Remove(f.File))
-		case kind != files.TxnIndexFile && base != rebuilt:
-			rebuilt, err = base, j.rebuildIndexes(base)
+		case kind == files.TxnIndexFile: // verifyTxnIndexes keeps the entries that the batches cannot reproduce
+		case base != rebuilt:
+			rebuilt = base
+			err = j.rebuildIndexes(base)
 		}
 		if err != nil {
 			return nil, err
@@ -142,13 +159,19 @@ func (j *job) discardDerived() (snapshots []int64, _ error) {
 
 // rebuildIndexes builds a segment's offset and time index on an overlay, and then replaces each file atomically.
 func (j *job) rebuildIndexes(base int64) error {
-	offsets, times := segmentPath(j.Path, base, segment.IndexFile), segmentPath(j.Path, base, segment.TimeIndexFile)
-	view, caches := startup.NewOverlay(j.fs), segment.NewCaches()
+	offsets := segmentPath(j.Path, base, segment.IndexFile)
+	times := segmentPath(j.Path, base, segment.TimeIndexFile)
+	caches := segment.NewCaches()
+	view := startup.NewOverlay(j.fs)
 	defer view.Close()
 	if err := errors.Join(view.Hide(offsets), view.Hide(times)); err != nil {
 		return err
 	}
-	s, err := segment.Open(view, j.Path, base, segment.Config{IndexIntervalBytes: j.config.IndexIntervalBytes, Files: caches.Files, Indexes: caches.Indexes})
+	s, err := segment.Open(view, j.Path, base, segment.Config{
+		IndexIntervalBytes: j.config.IndexIntervalBytes,
+		Files:              caches.Files,
+		Indexes:            caches.Indexes,
+	})
 	if err != nil {
 		return err
 	}
@@ -157,7 +180,10 @@ func (j *job) rebuildIndexes(base int64) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(vfs.WriteFileAtomic(j.fs, offsets, indexes.Offsets), vfs.WriteFileAtomic(j.fs, times, indexes.Times))
+	return errors.Join(
+		vfs.WriteFileAtomic(j.fs, offsets, indexes.Offsets),
+		vfs.WriteFileAtomic(j.fs, times, indexes.Times),
+	)
 }
 
 // rebuildSnapshot writes the producer snapshot of a segment, unless the batches before it are gone.
