@@ -34,13 +34,15 @@ func testLock(path string) error {
 	return nil
 }
 
-// asOwnerOf returns a file system that gives new files to the user of a log directory's broker, if this process is root.
-// The directory itself often belongs to root, so a file that the broker has written comes first.
+// asOwnerOf returns a file system that gives new files to the user of a log directory's broker, if this process is
+// root. The directory itself often belongs to root, so a file that the broker has written comes first.
 func asOwnerOf(fsys vfs.FS, dir string) vfs.FS {
 	if fsys != vfs.OS || os.Geteuid() != 0 {
 		return fsys
 	}
-	for _, name := range []string{checkpoint.RecoveryPoints, checkpoint.HighWatermarks, checkpoint.MetaPropertyFile, "."} {
+	for _, name := range []string{
+		checkpoint.RecoveryPoints, checkpoint.HighWatermarks, checkpoint.MetaPropertyFile, ".",
+	} {
 		var stat syscall.Stat_t
 		if syscall.Stat(filepath.Join(dir, name), &stat) == nil && stat.Uid != 0 {
 			return ownerFS{fsys, int(stat.Uid), int(stat.Gid)}

@@ -40,10 +40,9 @@ func (r *Repair) findPartitions(report *check.Report) error {
 		byParent[filepath.Dir(f.File)] = append(byParent[filepath.Dir(f.File)], f)
 	}
 	for _, d := range r.dirs {
-		d.image, d.findings = report.Images[d.Path], byParent[d.Path]
-		d.node = slices.DeleteFunc(slices.Clone(r.dirs), func(other *logDir) bool {
-			return other != d && (d.meta.NodeID == checkpoint.NoNode || other.meta.NodeID != d.meta.NodeID || other.meta.ClusterID != d.meta.ClusterID)
-		})
+		d.image = report.Images[d.Path]
+		d.findings = byParent[d.Path]
+		d.node = slices.DeleteFunc(slices.Clone(r.dirs), func(other *logDir) bool { return !d.isSameNode(other) })
 		if err := d.list(r.o.FS); err != nil {
 			return err
 		}
@@ -64,6 +63,16 @@ func (r *Repair) findPartitions(report *check.Report) error {
 	return nil
 }
 
+// isSameNode reports whether a directory is known to belong to the same broker.
+func (d *logDir) isSameNode(other *logDir) bool {
+	if other == d {
+		return true
+	}
+	hasNodeID := d.meta.NodeID != checkpoint.NoNode
+	return hasNodeID && other.meta.NodeID == d.meta.NodeID && other.meta.ClusterID == d.meta.ClusterID
+}
+
+// list finds the partitions of topics that a broker would load from the directory.
 func (d *logDir) list(fsys vfs.FS) error {
 	entries, err := fsys.ReadDir(d.Path)
 	if err != nil {
@@ -77,7 +86,9 @@ func (d *logDir) list(fsys vfs.FS) error {
 	for _, e := range files.Sorted(entries) {
 		path := d.File(e.Name())
 		name, inactive, ok := files.ParseDir(path)
-		if !ok || inactive != "" || name.Topic == topic.ClusterMetadata || name.String() != e.Name() || !files.IsDir(fsys, path, e) {
+		isServed := ok && inactive == "" && name.String() == e.Name()
+		isMetadataLog := name.Topic == topic.ClusterMetadata // it has other rules; see metadatalog.go
+		if !isServed || isMetadataLog || !files.IsDir(fsys, path, e) {
 			continue
 		}
 		id, err := checkpoint.ReadPartitionMetadata(fsys, filepath.Join(path, checkpoint.PartitionMetadataFile))
@@ -86,7 +97,9 @@ func (d *logDir) list(fsys vfs.FS) error {
 		}
 		d.listed[name] = true
 		_, wasSkipped := skipped[name]
-		found := logdir.FoundPartition{Partition: name, Path: path, TopicID: id.TopicID, IDErr: err, Accepted: wasSkipped, HasRecords: true}
+		found := logdir.FoundPartition{
+			Partition: name, Path: path, TopicID: id.TopicID, IDErr: err, Accepted: wasSkipped, HasRecords: true,
+		}
 		d.partitions = append(d.partitions, &partition{FoundPartition: found, dir: d})
 	}
 	return nil
@@ -94,7 +107,8 @@ func (d *logDir) list(fsys vfs.FS) error {
 
 // knowsNode reports whether the metadata can be asked about this directory's broker.
 func (d *logDir) knowsNode() bool {
-	return d.image != nil && d.meta.Version > 0 && d.meta.NodeID != checkpoint.NoNode && !d.findings.isCorrupt(d.File(checkpoint.MetaPropertyFile))
+	isKRaftNode := d.meta.Version > 0 && d.meta.NodeID != checkpoint.NoNode
+	return d.image != nil && isKRaftNode && !d.findings.isCorrupt(d.File(checkpoint.MetaPropertyFile))
 }
 
 // identify finds the partitions whose partition.metadata must be written. It applies the rules of a broker's startup.
@@ -116,9 +130,11 @@ func (d *logDir) identify() {
 		decision := decide(p.FoundPartition)
 		switch {
 		case decision.Action == logdir.RewriteTopicID:
-			p.TopicID, p.idReason = decision.TopicID, decision.Reason
+			p.TopicID = decision.TopicID
+			p.idReason = decision.Reason
 		case decision.Action == logdir.Keep && errors.Is(p.IDErr, fs.ErrNotExist):
-			p.TopicID, p.idReason = d.image.Topic(p.Partition.Topic).ID, "the file is missing"
+			p.TopicID = d.image.Topic(p.Partition.Topic).ID
+			p.idReason = "the file is missing"
 		}
 	}
 }
@@ -136,13 +152,14 @@ func (d *logDir) identifyBySiblings() {
 			}
 		}
 		if len(ids) == 1 {
-			p.TopicID, p.idReason = ids[0], "the file is corrupt, and the topic's other partitions have this ID"
+			p.TopicID = ids[0]
+			p.idReason = "the file is corrupt, and the topic's other partitions have this ID"
 		}
 	}
 }
 
-// addMissing adds the partitions that the metadata assigns to this directory, but that the broker lacks. It does nothing
-// unless all of the broker's directories are known, because the partition may be in another one.
+// addMissing adds the partitions that the metadata assigns to this directory, but that the broker lacks. It does
+// nothing unless all of the broker's directories are known, because the partition may be in another one.
 func (d *logDir) addMissing(fsys vfs.FS) {
 	if !d.knowsNode() || !d.hasWholeNode() {
 		return
@@ -155,21 +172,33 @@ func (d *logDir) addMissing(fsys vfs.FS) {
 		t := d.image.Topic(name)
 		for i, assignment := range t.Partitions {
 			p := topic.Partition{Topic: name, Partition: int32(i)}
-			if present[p] || assignment == nil {
+			if present[p] || assignment == nil || !d.shouldHave(p, assignment) {
 				continue
 			}
-			id, assigned := assignment.Directory(d.meta.NodeID)
-			unspecified := id.IsZero() || id == uuid.Unassigned
-			if assigned && (!unspecified && id == d.meta.DirectoryID || unspecified && d.isCheckpointed(p)) {
-				found := logdir.FoundPartition{Partition: p, Path: d.File(p.String()), TopicID: t.ID}
-				d.partitions = append(d.partitions, &partition{FoundPartition: found, dir: d, missing: true, idReason: "the directory is missing"})
-			}
+			d.partitions = append(d.partitions, &partition{
+				FoundPartition: logdir.FoundPartition{Partition: p, Path: d.File(p.String()), TopicID: t.ID},
+				dir:            d,
+				missing:        true,
+				idReason:       "the directory is missing",
+			})
 		}
 	}
 }
 
-// presentPartitions returns the partitions for which the broker has a directory in any form, such as a -stray one. A deleted topic
-// with the same name does not count.
+// shouldHave reports whether the broker has a replica of a partition, and it belongs in this directory.
+func (d *logDir) shouldHave(p topic.Partition, assignment *metadata.Partition) bool {
+	id, isReplica := assignment.Directory(d.meta.NodeID)
+	if !isReplica {
+		return false
+	}
+	if id.IsZero() || id == uuid.Unassigned { // only the checkpoints show which directory had it
+		return d.isCheckpointed(p)
+	}
+	return id == d.meta.DirectoryID
+}
+
+// presentPartitions returns the partitions for which the broker has a directory in any form, such as a -stray one. A
+// deleted topic with the same name does not count.
 func (d *logDir) presentPartitions(fsys vfs.FS) (present map[topic.Partition]bool, known bool) {
 	present = map[topic.Partition]bool{}
 	for _, other := range d.node {
@@ -212,10 +241,13 @@ func (d *logDir) hasWholeNode() bool {
 
 // configure finds the partition's assignment and settings.
 func (p *partition) configure(metadataIsCorrupt bool) {
-	d, name := p.dir, p.Partition
+	d := p.dir
+	name := p.Partition
 	var configs map[string]string
 	if d.image != nil && d.image.Topic(name.Topic) != nil && d.image.Topic(name.Topic).ID == p.TopicID {
-		configs, p.assignment = d.image.TopicConfigs(name.Topic), d.image.Partition(name)
+		// With another ID, the metadata would describe another topic of that name.
+		configs = d.image.TopicConfigs(name.Topic)
+		p.assignment = d.image.Partition(name)
 	}
 	p.config = d.Config(name, configs, p.assignment)
 	if metadataIsCorrupt && p.assignment == nil && len(p.findings.corruptFiles()) == 0 {

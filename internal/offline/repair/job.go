@@ -15,7 +15,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/recovery"
 	"github.com/gregor-kafka/gregor/internal/support/human"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
-	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // A result is the outcome of a job.
@@ -42,7 +41,7 @@ type job struct {
 	epochs      []checkpoint.EpochEntry      // leader-epoch-checkpoint before the repair
 	knownLosses []checkpoint.Loss            // gregor-losses before the repair
 	recorded    []checkpoint.LostTransaction // the transactions whose marker is still lost
-	gaps        []checkpoint.Loss            // the offsets that recovery has taken for unsynced, and so has not quarantined
+	gaps        []checkpoint.Loss            // offsets that recovery has taken for unsynced, and not quarantined
 
 	epochsWrong bool // the batches contradict leader-epoch-checkpoint
 
@@ -52,7 +51,8 @@ type job struct {
 	diverged      map[*Copy]bool
 }
 
-// repair runs a job and stores its result. An error ends the whole repair, so a problem of this log alone is only reported.
+// repair runs a job and stores its result. An error ends the whole repair, so a problem of this log alone is only
+// reported.
 func (p *partition) repair(g *guard, o *Options) error {
 	p.result = result{Report: newReport()}
 	j := &job{partition: p, o: o, fs: g, out: p.result.Report, diverged: map[*Copy]bool{}}
@@ -66,13 +66,15 @@ func (p *partition) repair(g *guard, o *Options) error {
 	if err == nil && g.failed() == nil {
 		return nil
 	}
-	p.result.failed, p.result.loaded = true, false
-	j.out.Restored = nil
-	if g.failed() != nil || vfs.FaultOf(err) > vfs.ValueFault && vfs.FaultOf(err) != vfs.FileFault && !errors.Is(err, record.ErrCorrupt) {
+	p.result.failed = true
+	p.result.loaded = false
+	j.out.Restored = nil // the job may have stopped before it wrote them
+	affectsOtherLogs := isSystemFault(err) && !errors.Is(err, record.ErrCorrupt)
+	if g.failed() != nil || affectsOtherLogs {
 		return fmt.Errorf("%s: %w", p.Path, cmp.Or(g.failed(), err))
 	}
 	if g.dryRun {
-		j.out.Steps = nil
+		j.out.Steps = nil // Execute skips a partition without steps, so the log stays as it is
 	}
 	j.out.Unresolved = append(j.out.Unresolved, Problem{p.Path, "cannot be repaired: " + human.ErrorLine(err),
 		"Correct the cause and repeat the command, or move the directory out of the log directory."})
@@ -105,14 +107,20 @@ func (j *job) run() error {
 // load runs the broker's recovery, and quarantines the corrupt ranges.
 func (j *job) load() (err error) {
 	o := j.dir.LogOptions(j.Partition, j.config, j.assignment)
-	o.FS, o.TopicID, o.TopicIDRead, o.OnRecovery = j.fs, j.TopicID, true, j.recordAction
-	if j.dir.StartsLost && j.dir.Clean && !o.LogStartKnown && len(j.epochs) > 0 {
+	o.FS = j.fs
+	o.TopicID = j.TopicID
+	o.TopicIDRead = true
+	o.OnRecovery = j.recordAction
+	startIsLost := j.dir.StartsLost && !o.LogStartKnown
+	if startIsLost && j.dir.Clean && len(j.epochs) > 0 {
 		if o.LogStartOffset, err = j.startFromEpochs(); err != nil {
 			return err
 		}
 	}
 	j.fs.onAside = func(file, aside string, size int64) {
-		if filepath.Ext(file) != ".deleted" || len(j.out.Steps) > 0 || !j.fs.dryRun { // a pending deletion alone needs no repair
+		// A pending deletion alone needs no repair.
+		isOnlyPendingDeletion := filepath.Ext(file) == ".deleted" && len(j.out.Steps) == 0
+		if !j.fs.dryRun || !isOnlyPendingDeletion {
 			j.out.step(SetAside, file, "%s to %s", human.Bytes(size), filepath.Base(aside))
 		}
 	}
@@ -125,8 +133,9 @@ func (j *job) load() (err error) {
 	j.log.runTasks()
 	j.gaps = l.PendingGaps()
 	j.fs.onAside = nil
-	if len(j.findings) == 0 && len(j.log.Quarantine()) == 0 && len(j.out.Steps) == 0 && !exists(j.fs, j.file(checkpoint.TransactionsFile)) {
-		return nil
+	looksIntact := len(j.findings) == 0 && len(j.log.Quarantine()) == 0 && len(j.out.Steps) == 0
+	if looksIntact && !exists(j.fs, j.file(checkpoint.TransactionsFile)) {
+		return nil // the check has just read every batch, so a scrub would find nothing
 	}
 	if err := j.log.Scrub(func(int) error { return j.fs.failed() }); err != nil {
 		return err
@@ -141,19 +150,21 @@ func (j *job) load() (err error) {
 	return j.readRecorded()
 }
 
-// startFromEpochs returns the log start offset that the leader epochs show, because every broker truncates them there. It
-// returns 0 if they start after batches of an old format, which have no leader epoch.
+// startFromEpochs returns the log start offset that the leader epochs show, because every broker truncates them there.
+// It returns 0 if they start after batches of an old format, which have no leader epoch.
 func (j *job) startFromEpochs() (int64, error) {
 	start := j.epochs[0].StartOffset
 	bases, err := listFiles(j.fs, j.Path, files.LogFile)
-	found, hasEpoch := false, true // about the last batch that begins below start
+	found := false   // the last batch that begins below start
+	hasEpoch := true // of that batch
 	for _, base := range slices.Backward(bases) {
 		if err != nil || found || base >= start {
 			continue
 		}
 		err = scanFile(j.fs, j.Path, base, func(span files.Span) bool {
 			if span.Err == nil && span.Batch.BaseOffset() < start {
-				found, hasEpoch = true, span.Batch.LeaderEpoch() >= 0
+				found = true
+				hasEpoch = span.Batch.LeaderEpoch() >= 0
 			}
 			return span.Err != nil || span.Batch.BaseOffset() < start
 		})
@@ -167,11 +178,13 @@ func (j *job) startFromEpochs() (int64, error) {
 // recordAction reports the actions of recovery that a healthy log would not need after a crash.
 func (j *job) recordAction(a recovery.Action) {
 	startsSegment := a.Kind == recovery.CreateSegment && a.Offset > 0
-	routine := a.Severity == recovery.Routine && a.Kind != recovery.FinishSwap && a.Kind != recovery.WriteLosses && !startsSegment
+	needsStep := startsSegment || a.Kind == recovery.FinishSwap || a.Kind == recovery.WriteLosses
+	routine := a.Severity == recovery.Routine && !needsStep
 	if routine || a.Kind == recovery.Report {
 		return
 	}
-	file, detail := j.Path, string(a.Kind)+": "+a.Reason
+	file := j.Path
+	detail := string(a.Kind) + ": " + a.Reason
 	if len(a.Files) == 1 {
 		file = j.file(a.Files[0])
 	}
@@ -184,8 +197,8 @@ func (j *job) recordAction(a recovery.Action) {
 	j.out.step(Recover, file, "%s", detail)
 }
 
-// reportGaps reports the offsets of the gaps that no source has filled as lost. A broker may treat them as the normal result of a
-// power loss, but an old recovery point makes a damaged disk look the same.
+// reportGaps reports the offsets of the gaps that no source has filled as lost. A broker may treat them as the normal
+// result of a power loss, but an old recovery point makes a damaged disk look the same.
 func (j *job) reportGaps() {
 	left := j.gaps
 	for _, r := range slices.Concat(j.out.Restored, j.out.Lost) {
@@ -199,7 +212,9 @@ func (j *job) reportGaps() {
 
 func (j *job) recordState() {
 	r := &j.result
-	r.loaded, r.end, r.recoveryPoint = true, max(r.end, j.log.Offsets().End), j.log.RecoveryPoint()
+	r.loaded = true
+	r.end = max(r.end, j.log.Offsets().End) // a rehearsal of extend raises r.end without appending
+	r.recoveryPoint = j.log.RecoveryPoint()
 	r.start, r.startListed = j.log.StoredLogStart()
 }
 
@@ -218,23 +233,30 @@ func (j *job) warnAboutLosses() {
 			j.out.warn("%s: %s has no usable batches for the lost offsets", j.Path, c.Name)
 		}
 		if c.source.dir == "" {
-			j.out.warn("%s: another backup than %s may have the lost offsets; see gregor backup list, and choose one with --backup", j.Path, c.Name)
+			j.out.warn("%s: another backup than %s may have the lost offsets; "+
+				"see gregor backup list, and choose one with --backup", j.Path, c.Name)
 		}
 	}
-	const advice = "gregor copies the lost offsets from an in-sync replica after its startup. Kafka never does, and its consumers skip them " +
-		"whenever this replica leads. For Kafka, repeat the command with --from, or move the directory away so that the broker copies the partition again"
+	const advice = "gregor copies the lost offsets from an in-sync replica after its startup. " +
+		"Kafka never does, and its consumers skip them whenever this replica leads. " +
+		"For Kafka, repeat the command with --from, " +
+		"or move the directory away so that the broker copies the partition again"
 	switch {
 	case j.assignment == nil:
 		j.out.warn("%s: the partition may have other replicas that still have these records. %s", j.Path, advice)
 	case !j.isOnlyReplica():
-		others := slices.DeleteFunc(slices.Clone(j.assignment.Replicas), func(id int32) bool { return id == j.dir.meta.NodeID })
-		j.out.warn("%s: the replicas on brokers %s probably still have these records. %s", j.Path, strings.Trim(fmt.Sprint(others), "[]"), advice)
+		isOwn := func(id int32) bool { return id == j.dir.meta.NodeID }
+		others := slices.DeleteFunc(slices.Clone(j.assignment.Replicas), isOwn)
+		j.out.warn("%s: the replicas on brokers %s probably still have these records. %s",
+			j.Path, strings.Trim(fmt.Sprint(others), "[]"), advice)
 	}
 	if j.config.Tiered {
-		j.out.warn("%s: the tier may have the lost records; a broker reads them from there once it has deleted the local segment", j.Path)
+		j.out.warn("%s: the tier may have the lost records; "+
+			"a broker reads them from there once it has deleted the local segment", j.Path)
 	}
 	if !topic.IsRegular(j.Partition.Topic) {
-		j.out.warn("%s: the lost records held internal state, so groups, transactions or schemas may return to an earlier state", j.Path)
+		j.out.warn("%s: the lost records held internal state, so groups, "+
+			"transactions or schemas may return to an earlier state", j.Path)
 	}
 }
 
@@ -246,7 +268,10 @@ func (j *job) warnAboutAbsentCopies() {
 }
 
 func (j *job) rangeOf(first, end int64, source string) Range {
-	return Range{Topic: j.Partition.Topic, Partition: j.Partition.Partition, Dir: j.Path, First: first, Last: end - 1, Source: source}
+	return Range{
+		Topic: j.Partition.Topic, Partition: j.Partition.Partition, Dir: j.Path,
+		First: first, Last: end - 1, Source: source,
+	}
 }
 
 // reopen closes the log, runs between, and loads the log again as after a clean shutdown.
@@ -261,7 +286,8 @@ func (j *job) reopen(between func() error) error {
 	}
 	o := j.dir.LogOptions(j.Partition, j.config, j.assignment)
 	l, err := openLog(commitlog.Options{
-		FS: j.fs, Dir: j.Path, Partition: j.Partition, TopicID: j.TopicID, TopicIDRead: true, Config: j.config, Clean: true,
+		FS: j.fs, Dir: j.Path, Partition: j.Partition, TopicID: j.TopicID, TopicIDRead: true,
+		Config: j.config, Clean: true,
 		RecoveryPoint: at.End, HighWatermark: at.End, LogStartOffset: at.LogStart, LogStartKnown: true,
 		Disk: &commitlog.Disk{Caches: o.Disk.Caches, Producers: o.Disk.Producers},
 	})

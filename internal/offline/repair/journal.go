@@ -20,11 +20,16 @@ func reportReplay(d *logDir, r journal.Result, out *Report) {
 	for _, a := range r.Restored {
 		dir := d.File(a.Partition.String())
 		out.step(Restore, dir, "%s from %s", offsets(a.First, a.End), checkpoint.Journal)
-		out.Restored = append(out.Restored, Range{a.Partition.Topic, a.Partition.Partition, dir, a.First, a.End - 1, file})
+		out.Restored = append(out.Restored, Range{
+			Topic: a.Partition.Topic, Partition: a.Partition.Partition, Dir: dir,
+			First: a.First, Last: a.End - 1, Source: file,
+		})
 	}
 	for _, a := range r.SetAside {
-		out.step(SetAside, file, "%s of %v go to a -stray directory, because %s", offsets(a.First, a.End), a.Partition, a.Reason)
-		out.Unresolved = append(out.Unresolved, Problem{file, offsets(a.First, a.End) + " of " + a.Partition.String() + " no longer fit their log",
+		out.step(SetAside, file, "%s of %v go to a -stray directory, because %s",
+			offsets(a.First, a.End), a.Partition, a.Reason)
+		out.Unresolved = append(out.Unresolved, Problem{file,
+			offsets(a.First, a.End) + " of " + a.Partition.String() + " no longer fit their log",
 			"print them with gregor dump from the partition's -stray directory, and produce those that you need again"})
 	}
 	if r.Corruption != nil {

@@ -22,7 +22,9 @@ func locate(fsys vfs.FS, paths []string) (dirs []string, _ error) {
 			return nil, err
 		}
 		if files.IsPartitionDir(path, entries) {
-			return nil, fmt.Errorf("%s is a partition directory; name its log directory, %s, because the checkpoints are there", path, filepath.Join(path, ".."))
+			return nil, fmt.Errorf(
+				"%s is a partition directory; name its log directory, %s, because the checkpoints are there",
+				path, filepath.Join(path, ".."))
 		}
 		found, err := files.Locate(fsys, path)
 		if err != nil {
@@ -54,7 +56,9 @@ func sameDir(fsys vfs.FS, a, b string) bool {
 func (r *Repair) lock(dir string) error {
 	err := r.takeLock(dir, filepath.Join(dir, checkpoint.LockFile))
 	if errors.Is(err, vfs.ErrLocked) {
-		return fmt.Errorf("log directory %s is in use; stop its broker first, or use gregor check, which needs no lock: %w", dir, vfs.ErrLocked)
+		return fmt.Errorf(
+			"log directory %s is in use; stop its broker first, or use gregor check, which needs no lock: %w",
+			dir, vfs.ErrLocked)
 	}
 	return err
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
-// An offlineLog is a log without goroutines. Its background tasks wait for runTasks, so that the order of file operations
-// is fixed.
+// An offlineLog is a log without goroutines. Its background tasks wait for runTasks, so that the order of file
+// operations is fixed.
 type offlineLog struct {
 	*commitlog.Log
 	tasks []func()

@@ -68,7 +68,8 @@ func (r *Repair) Close() (err error) {
 	if r.view != nil {
 		err = errors.Join(err, r.view.Close())
 	}
-	r.locks, r.view = nil, nil
+	r.locks = nil
+	r.view = nil
 	return err
 }
 
@@ -78,7 +79,8 @@ func (r *Repair) open(ctx context.Context, paths []string) error {
 		return err
 	}
 	for _, path := range located {
-		if note, _ := checkpoint.ReadRestoreNote(r.o.FS, path); note != nil && !note.Complete { // the check reports a corrupt note
+		note, _ := checkpoint.ReadRestoreNote(r.o.FS, path) // the check reports a corrupt note
+		if note != nil && !note.Complete {
 			return fmt.Errorf("%s cannot be repaired, because its restore is still running or was interrupted; "+
 				"repeat gregor backup restore or gregor tier restore", path)
 		}
@@ -88,6 +90,7 @@ func (r *Repair) open(ctx context.Context, paths []string) error {
 			return err
 		}
 	}
+	// The view has the records of the journals in their segments, so that they do not look lost.
 	if r.view, err = startup.NewView(r.disk, located); err != nil {
 		return err
 	}
@@ -115,9 +118,11 @@ func (r *Repair) check(ctx context.Context) (*check.Report, error) {
 	for _, d := range r.dirs {
 		paths = append(paths, d.Path)
 	}
-	report, err := check.Dirs(ctx, paths, check.Options{FS: r.o.FS, Workers: runtime.GOMAXPROCS(0), Progress: r.o.Progress})
+	o := check.Options{FS: r.o.FS, Workers: runtime.GOMAXPROCS(0), Progress: r.o.Progress}
+	report, err := check.Dirs(ctx, paths, o)
 	if vfs.FaultOf(err) == vfs.DiskFault && ctx.Err() == nil && !errors.Is(err, os.ErrPermission) {
-		return nil, fmt.Errorf("%w; copy the disk to a healthy one with a tool that skips unreadable sectors, and repair the copy", err)
+		return nil, fmt.Errorf(
+			"%w; copy the disk to a healthy one with a tool that skips unreadable sectors, and repair the copy", err)
 	}
 	return report, err
 }
@@ -134,7 +139,8 @@ func (r *Repair) rehearse(ctx context.Context) (*Report, error) {
 				return nil, err
 			}
 			total.add(p.result.Report)
-			kept, largest = kept+p.result.bytesAdded, max(largest, p.result.largestSegment)
+			kept += p.result.bytesAdded
+			largest = max(largest, p.result.largestSegment) // only one segment at a time exists twice
 		}
 		err := r.onOverlay(ctx, func(g *guard) error { return r.finishDir(g, d, total) })
 		if err != nil {
@@ -146,7 +152,8 @@ func (r *Repair) rehearse(ctx context.Context) (*Report, error) {
 		}
 		total.BytesNeeded += kept + largest
 		if _, free, err := r.disk.Space(d.Path); err == nil && free < kept+largest {
-			total.warn("%s: the repair needs about %s of free space, but only %s is free", d.Path, human.Bytes(kept+largest), human.Bytes(free))
+			total.warn("%s: the repair needs about %s of free space, but only %s is free",
+				d.Path, human.Bytes(kept+largest), human.Bytes(free))
 		}
 	}
 	planned := r.plannedFiles(total)
@@ -166,15 +173,19 @@ func (r *Repair) Execute(ctx context.Context) (*Report, error) {
 		panic("BUG: Execute without locks")
 	}
 	total := newReport()
-	total.Executed, total.Partitions, total.BytesNeeded = true, r.Plan.Partitions, r.Plan.BytesNeeded
+	total.Executed = true
+	total.Partitions = r.Plan.Partitions
+	total.BytesNeeded = r.Plan.BytesNeeded
 	r.o.FS = r.disk
 	for _, d := range r.dirs {
 		err := r.executeDir(&guard{FS: asOwnerOf(r.o.FS, d.Path), ctx: ctx}, d, total)
 		if vfs.IsFull(err) {
-			return total, fmt.Errorf("%w; free about %s in %s, and repeat the command", err, human.Bytes(max(total.BytesNeeded, 1<<20)), d.Path)
+			return total, fmt.Errorf("%w; free about %s in %s, and repeat the command",
+				err, human.Bytes(max(total.BytesNeeded, 1<<20)), d.Path)
 		}
 		if err != nil {
-			return total, fmt.Errorf("%w; the repair is incomplete, so repeat the command before you start a broker", err)
+			return total, fmt.Errorf("%w; the repair is incomplete, so repeat the command before you start a broker",
+				err)
 		}
 	}
 	findings := r.findings
@@ -197,7 +208,7 @@ func (r *Repair) executeDir(g *guard, d *logDir, total *Report) error {
 	}
 	for _, p := range d.partitions {
 		var err error
-		if len(p.result.Steps) > 0 {
+		if len(p.result.Steps) > 0 { // otherwise the result of the rehearsal stands
 			err = p.repair(g, &r.o)
 		}
 		total.add(p.result.Report)
