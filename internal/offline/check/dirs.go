@@ -91,7 +91,8 @@ func (n *nodeDirs) checkIDs() {
 			continue
 		}
 		if other, ok := paths[id]; ok && other != d.path {
-			d.damageMeta("duplicate directory.id %v, also used by %s; one directory is a copy of the other, and the broker does not start with both in log.dirs", id, other)
+			d.damageMeta("duplicate directory.id %v, also used by %s; "+
+				"one directory is a copy of the other, and the broker does not start with both in log.dirs", id, other)
 		}
 		paths[id] = d.path
 	}
@@ -113,13 +114,19 @@ func (c *checkRun) checkDuplicates(n *nodeDirs) {
 			n.partitions[name] = p.dir
 			switch {
 			case !twice || other == p.dir:
-			case c.exists(filepath.Join(p.dir, checkpoint.CopyMarker)) || c.exists(filepath.Join(other, checkpoint.CopyMarker)):
-				d.note(p.dir, -1, -1, "partition also exists in %s because a move between log directories was interrupted; gregor resumes the move at startup, but Kafka does not start", other)
+			case c.hasCopyMarker(p.dir) || c.hasCopyMarker(other):
+				d.note(p.dir, -1, -1, "partition also exists in %s because a move between log directories was "+
+					"interrupted; gregor resumes the move at startup, but Kafka does not start", other)
 			default:
-				d.damage(p.dir, -1, -1, "partition also exists in %s; the broker does not start until one of the two is moved out of the log directories", other)
+				d.damage(p.dir, -1, -1, "partition also exists in %s; "+
+					"the broker does not start until one of the two is moved out of the log directories", other)
 			}
 		}
 	}
+}
+
+func (c *checkRun) hasCopyMarker(dir string) bool {
+	return c.exists(filepath.Join(dir, checkpoint.CopyMarker))
 }
 
 // image returns the metadata image, or nil if none of the directories has a usable metadata log.
@@ -140,33 +147,32 @@ func (n *nodeDirs) checkRegistration() {
 		meta := d.info.meta
 		if image == nil {
 			if !meta.DirectoryID.IsZero() && len(d.partitions) > 0 {
-				d.note(d.path, -1, -1, "no metadata log in any checked directory of this broker; pass all of log.dirs and metadata.log.dir to gregor check, and if you did, the metadata log is lost or unreadable")
+				d.note(d.path, -1, -1, "no metadata log in any checked directory of this broker; "+
+					"pass all of log.dirs and metadata.log.dir to gregor check, and if you did, "+
+					"the metadata log is lost or unreadable")
 			}
 			continue
 		}
 		if owner := ownerOf(image, meta.DirectoryID); owner != nil && owner.ID != n.id {
-			d.damageMeta("node.id is %d, but the metadata log registers directory.id %v for node %d", n.id, meta.DirectoryID, owner.ID)
+			d.damageMeta("node.id is %d, but the metadata log registers directory.id %v for node %d",
+				n.id, meta.DirectoryID, owner.ID)
 			continue
 		}
 		b := image.Broker(n.id)
+		neverUsed := len(d.info.offsets) == 0
+		hasRegisteredDirs := b != nil && len(b.LogDirs) > 0
+		predatesDirectoryIDs := meta.DirectoryID.IsZero() && !hasRegisteredDirs
 		switch {
-		case len(d.info.offsets) == 0 || meta.DirectoryID.IsZero() && (b == nil || len(b.LogDirs) == 0):
+		case neverUsed || predatesDirectoryIDs:
 		case b == nil:
 			d.note(d.path, -1, -1, "node.id %d is not registered as a broker in the metadata log", n.id)
-		case len(b.LogDirs) > 0 && !slices.Contains(b.LogDirs, meta.DirectoryID):
-			d.add(Finding{filepath.Join(d.path, checkpoint.MetaPropertyFile), -1, -1, d.severity(), "directory.id " + meta.DirectoryID.String() +
-				" is not among the directories that node " + itoa(int64(n.id)) + " has registered in the metadata log"})
+		case hasRegisteredDirs && !slices.Contains(b.LogDirs, meta.DirectoryID):
+			// A crash can prevent the broker from updating the metadata log.
+			d.addf(damageIf(d.info.clean), filepath.Join(d.path, checkpoint.MetaPropertyFile), -1, -1,
+				"directory.id %v is not among the directories that node %d has registered in the metadata log",
+				meta.DirectoryID, n.id)
 		}
 	}
-}
-
-// severity returns Damage after a clean shutdown, and otherwise Note, because a crash can prevent the broker from
-// updating the metadata log.
-func (d *dirCheck) severity() Severity {
-	if d.info.clean {
-		return Damage
-	}
-	return Note
 }
 
 func ownerOf(image *metadata.Image, dir uuid.UUID) *metadata.Broker {
@@ -207,7 +213,8 @@ func (n *nodeDirs) checkAssignments() {
 		}
 	}
 	for where, list := range misplaced {
-		where.is.note(where.is.path, -1, -1, "has partitions that the metadata log assigns to %s: %s", where.should.path, nameSome(list))
+		where.is.note(where.is.path, -1, -1, "has partitions that the metadata log assigns to %s: %s",
+			where.should.path, nameSome(list))
 	}
 }
 
@@ -226,7 +233,7 @@ func (n *nodeDirs) assignedDir(mp *metadata.Partition) *dirCheck {
 			return d
 		}
 	}
-	if len(n.dirs) == 1 && (id.IsZero() || id == uuid.Unassigned) {
+	if len(n.dirs) == 1 && (id.IsZero() || id == uuid.Unassigned) { // with several, it could be in any of them
 		return n.dirs[0]
 	}
 	return nil
@@ -240,10 +247,14 @@ func (d *dirCheck) reportMissing(p topic.Partition, mp *metadata.Partition) {
 			listed = true
 		}
 	}
-	if listed || d.info.clean && mp.PartitionEpoch > 0 {
-		d.damage(path, -1, -1, "missing partition directory; the metadata log assigns the partition here, and only another replica or a backup can restore its records")
+	// With partition epoch 0, the partition may be so new that the broker has stopped before creating it.
+	mustHaveExisted := listed || d.info.clean && mp.PartitionEpoch > 0
+	if mustHaveExisted {
+		d.damage(path, -1, -1, "missing partition directory; the metadata log assigns the partition here, "+
+			"and only another replica or a backup can restore its records")
 	} else {
-		d.note(path, -1, -1, "missing partition directory; the metadata log assigns the partition here, but the broker may have stopped before creating it")
+		d.note(path, -1, -1, "missing partition directory; the metadata log assigns the partition here, "+
+			"but the broker may have stopped before creating it")
 	}
 }
 
@@ -256,8 +267,11 @@ func checkClusters(all []*dirCheck) {
 		}
 		for _, other := range all {
 			meta := other.info.meta
-			if other.logDir && meta.ClusterID != "" && meta.ClusterID != d.info.meta.ClusterID && ownerOf(image, meta.DirectoryID) != nil {
-				other.damageMeta("cluster.id is %s, but directory.id %v is registered in cluster %s, according to the metadata log in %s", meta.ClusterID, meta.DirectoryID, d.info.meta.ClusterID, d.path)
+			claimsOtherCluster := meta.ClusterID != "" && meta.ClusterID != d.info.meta.ClusterID
+			if other.logDir && claimsOtherCluster && ownerOf(image, meta.DirectoryID) != nil {
+				other.damageMeta("cluster.id is %s, but directory.id %v is registered in cluster %s, "+
+					"according to the metadata log in %s",
+					meta.ClusterID, meta.DirectoryID, d.info.meta.ClusterID, d.path)
 			}
 		}
 	}

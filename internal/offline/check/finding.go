@@ -2,10 +2,13 @@ package check
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // A Severity classifies a finding. Its values appear in the text and JSON output.
@@ -17,6 +20,14 @@ const (
 	Damage Severity = "damage"
 	Note   Severity = "note"
 )
+
+// damageIf returns Damage if a state has no harmless explanation, and otherwise Note.
+func damageIf(isUnexplained bool) Severity {
+	if isUnexplained {
+		return Damage
+	}
+	return Note
+}
 
 // A Finding is one result of a check about a file or a directory.
 type Finding struct {
@@ -62,12 +73,16 @@ func (c *collector) add(f Finding) {
 	c.findings = append(c.findings, f)
 }
 
+func (c *collector) addf(severity Severity, file string, position, offset int64, format string, args ...any) {
+	c.add(Finding{file, position, offset, severity, fmt.Sprintf(format, args...)})
+}
+
 func (c *collector) damage(file string, position, offset int64, format string, args ...any) {
-	c.add(Finding{file, position, offset, Damage, fmt.Sprintf(format, args...)})
+	c.addf(Damage, file, position, offset, format, args...)
 }
 
 func (c *collector) note(file string, position, offset int64, format string, args ...any) {
-	c.add(Finding{file, position, offset, Note, fmt.Sprintf(format, args...)})
+	c.addf(Note, file, position, offset, format, args...)
 }
 
 // amend adds text to the latest finding about an offset of a file, if there is one.
@@ -86,17 +101,26 @@ func (c *collector) amend(file string, offset int64, text string) {
 func (c *collector) take(dir string) []Finding {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if invariant.Enabled() {
+		invariant.Assert(c.checkDroppedLocked())
+	}
 	if c.dropped > 0 {
-		severity := Note
-		if c.droppedDamage {
-			severity = Damage
-		}
-		c.findings = append(c.findings, Finding{dir, -1, -1, severity, fmt.Sprintf("%d more findings are not shown", c.dropped)})
+		// The summary has the highest severity of those that it replaces, so that the limit hides no corruption.
+		message := fmt.Sprintf("%d more findings are not shown", c.dropped)
+		c.findings = append(c.findings, Finding{dir, -1, -1, damageIf(c.droppedDamage), message})
 	}
 	slices.SortStableFunc(c.findings, func(a, b Finding) int {
 		return cmp.Or(strings.Compare(a.File, b.File), cmp.Compare(a.Position, b.Position))
 	})
 	return c.findings
+}
+
+// checkDroppedLocked checks that corruption beyond findingsMax appears in the summary of take.
+func (c *collector) checkDroppedLocked() error {
+	if c.droppedDamage && c.dropped == 0 {
+		return errors.New("a finding about corruption was dropped, but not counted")
+	}
+	return nil
 }
 
 // nameSome joins the first few names for a finding, and says how many it omits.

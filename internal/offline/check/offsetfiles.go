@@ -38,12 +38,11 @@ func (s *logDir) reportOffsets(found *collector, here map[topic.Partition]bool) 
 	s.missing(found, checkpoint.RecoveryPoints, checkpoint.HighWatermarks)
 	s.missing(found, checkpoint.HighWatermarks, checkpoint.RecoveryPoints)
 	s.reportEmpty(found)
-	if _, ok := s.offsets[checkpoint.LogStartOffsets]; !ok && s.kraft && s.offsets[checkpoint.RecoveryPoints] != nil {
-		report := found.note
-		if s.clean { // a clean shutdown writes it
-			report = found.damage
-		}
-		report(filepath.Join(s.dir, checkpoint.LogStartOffsets), -1, -1, "missing; deleted records may reappear")
+	_, hasStarts := s.offsets[checkpoint.LogStartOffsets]
+	if !hasStarts && s.kraft && s.offsets[checkpoint.RecoveryPoints] != nil {
+		// A clean shutdown writes it.
+		found.addf(damageIf(s.clean), filepath.Join(s.dir, checkpoint.LogStartOffsets), -1, -1,
+			"missing; deleted records may reappear")
 	}
 	for name, m := range s.offsets {
 		path := filepath.Join(s.dir, name)
@@ -72,12 +71,14 @@ func (s *logDir) missing(found *collector, name, other string) {
 	if _, both := s.offsets[other]; !both || here || corrupt {
 		return
 	}
-	if name == checkpoint.RecoveryPoints && !s.clean {
-		found.note(path, -1, -1, "missing; unless a running broker writes it, the next startup recovers every log from its start")
-	} else if !s.clean {
-		found.note(path, -1, -1, "missing, as after a crash between the first writes of the checkpoints")
-	} else {
+	switch {
+	case s.clean:
 		found.damage(path, -1, -1, "missing, although %s exists and brokers write both", other)
+	case name == checkpoint.RecoveryPoints:
+		found.note(path, -1, -1,
+			"missing; unless a running broker writes it, the next startup recovers every log from its start")
+	default:
+		found.note(path, -1, -1, "missing, as after a crash between the first writes of the checkpoints")
 	}
 }
 
@@ -113,11 +114,8 @@ func (s *logDir) reportMoved(found *collector, partitions map[topic.Partition]st
 		if count == 0 {
 			continue
 		}
-		severity := Note
-		if s.clean {
-			severity = Damage
-		}
-		found.add(Finding{filepath.Join(s.dir, name), -1, -1, severity, "lists partitions that are in other log directories (" + itoa(int64(count)) + " in all), such as " +
-			first.String() + " in " + partitions[first]})
+		found.addf(damageIf(s.clean), filepath.Join(s.dir, name), -1, -1,
+			"lists partitions that are in other log directories (%d in all), such as %v in %s",
+			count, first, partitions[first])
 	}
 }
