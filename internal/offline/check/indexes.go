@@ -86,11 +86,13 @@ func (s *segmentCheck) validOffsetEntries(list []files.OffsetEntry) int {
 	before := files.OffsetEntry{Offset: s.base - 1, Position: -1}
 	for i, e := range list {
 		if e.Position >= s.size && s.grown() {
-			return i
+			return i // the entry is for a batch that was appended during the check
 		}
 		if e.Offset <= before.Offset || e.Position <= before.Position || e.Position >= s.size {
 			s.damage(s.partition.path(s.base, segment.IndexFile), int64(i*files.OffsetEntrySize), e.Offset,
-				"corrupt index entry is out of order or past the end of the segment: it points at byte %d of %d, and the previous entry has offset %d at byte %d", e.Position, s.size, before.Offset, before.Position)
+				"corrupt index entry is out of order or past the end of the segment: "+
+					"it points at byte %d of %d, and the previous entry has offset %d at byte %d",
+				e.Position, s.size, before.Offset, before.Position)
 			return i
 		}
 		before = e
@@ -103,7 +105,9 @@ func (s *segmentCheck) validTimeEntries(list []files.TimeEntry) int {
 	for i, e := range list {
 		if e.Timestamp <= before.Timestamp || e.Offset < before.Offset {
 			s.damage(s.partition.path(s.base, segment.TimeIndexFile), int64(i*files.TimeEntrySize), e.Offset,
-				"corrupt index entry is out of order: it has timestamp %d, and the previous entry has timestamp %d at offset %d", e.Timestamp, before.Timestamp, before.Offset)
+				"corrupt index entry is out of order: "+
+					"it has timestamp %d, and the previous entry has timestamp %d at offset %d",
+				e.Timestamp, before.Timestamp, before.Offset)
 			return i
 		}
 		before = e
@@ -119,25 +123,35 @@ func (s *segmentCheck) checkOffsetEntries(position int64, b record.Batch, in bat
 		e := w.offsets[0]
 		w.offsets = w.offsets[1:]
 		w.indexed = e.Position
-		if e.Position == position && (s.batchMax <= 0 || b.Size() <= s.batchMax) {
+		isTooLarge := s.batchMax > 0 && b.Size() > s.batchMax
+		switch {
+		case e.Position == position && !isTooLarge:
 			w.pending = &e
-		} else if e.Position == position {
-			s.badEntry(segment.IndexFile, e.Offset, "the batch has %d bytes, more than the maximum message size", b.Size())
-		} else if !s.inHole(e.Position) {
+		case e.Position == position:
+			s.badEntry(segment.IndexFile, e.Offset, "the batch has %d bytes, more than the maximum message size",
+				b.Size())
+		case !s.inHole(e.Position): // the corrupt range is reported, and the entry may be right
 			s.badEntry(segment.IndexFile, e.Offset, "no batch begins at byte %d", e.Position)
 		}
 	}
 	if position-w.indexed > unindexedMax && !w.sparse && s.indexed() {
 		w.sparse = true
 		s.note(s.partition.path(s.base, segment.IndexFile), -1, in.first,
-			"no index entry for bytes %d to %d, which is more than a typical index.interval.bytes explains; lookups in this range are slow", w.indexed, position)
+			"no index entry for bytes %d to %d, which is more than a typical index.interval.bytes explains; "+
+				"lookups in this range are slow", w.indexed, position)
 	}
-	if e := w.pending; e != nil {
-		within := in.first <= e.Offset && e.Offset <= in.last
-		if e.Offset == in.last || e.Offset == in.first || within && (b.Magic() < 2 || in.holed()) {
-			w.pending = nil
-		}
+	if w.pending != nil && mayIndex(w.pending.Offset, b, in) {
+		w.pending = nil
 	}
+}
+
+// mayIndex reports whether some release of Kafka may have indexed a batch under an offset; see indexWalk.pending.
+func mayIndex(offset int64, b record.Batch, in batchInfo) bool {
+	if offset == in.last || offset == in.first {
+		return true
+	}
+	isWithin := in.first <= offset && offset <= in.last
+	return isWithin && (b.Magic() < 2 || in.holed())
 }
 
 // unindexedMax is the largest gap between index entries that a typical index.interval.bytes allows. Kafka up to 4.1
@@ -159,7 +173,8 @@ func (s *segmentCheck) reportPending(before int64) {
 			return
 		}
 	}
-	s.badEntry(segment.IndexFile, e.Offset, "no batch at or after byte %d ends with offset %d (searched up to offset %d)", e.Position, e.Offset, before-1)
+	s.badEntry(segment.IndexFile, e.Offset,
+		"no batch at or after byte %d ends with offset %d (searched up to offset %d)", e.Position, e.Offset, before-1)
 }
 
 // checkTimeEntries checks the time index entries up to the end of a batch. An entry must have the batch's largest
@@ -171,7 +186,8 @@ func (s *segmentCheck) checkTimeEntries(b record.Batch, in batchInfo) {
 	for len(w.times) > 0 && w.times[0].Offset <= in.last {
 		e := w.times[0]
 		w.times = w.times[1:]
-		if b.Magic() == 0 || len(s.holes) > 0 && e.Timestamp != b.MaxTimestamp() {
+		mayBeOfCorruptBatch := len(s.holes) > 0 && e.Timestamp != b.MaxTimestamp()
+		if b.Magic() == 0 || mayBeOfCorruptBatch {
 			continue
 		}
 		if b.Magic() == 2 && e.Offset < in.first && len(s.holes) == 0 {
@@ -179,16 +195,20 @@ func (s *segmentCheck) checkTimeEntries(b record.Batch, in batchInfo) {
 			if e.Offset < s.recoveryPoint { // the batch was synced, so its base offset may be what is corrupt
 				report = s.collector.damage
 			}
-			report(s.partition.path(s.base, segment.TimeIndexFile), -1, e.Offset, "corrupt index entry for offset %d: no batch has that offset; the next batch begins at %d", e.Offset, in.first)
+			report(s.partition.path(s.base, segment.TimeIndexFile), -1, e.Offset,
+				"corrupt index entry for offset %d: no batch has that offset; the next batch begins at %d",
+				e.Offset, in.first)
 		} else if e.Timestamp != b.MaxTimestamp() || e.Timestamp != w.maxTimestamp {
-			s.badEntry(segment.TimeIndexFile, e.Offset, "it has timestamp %d, but the batch has %d and the largest up to that batch is %d",
+			s.badEntry(segment.TimeIndexFile, e.Offset,
+				"it has timestamp %d, but the batch has %d and the largest up to that batch is %d",
 				e.Timestamp, b.MaxTimestamp(), w.maxTimestamp)
 		}
 	}
 }
 
 func (s *segmentCheck) badEntry(kind segment.Kind, offset int64, format string, args ...any) {
-	s.damage(s.partition.path(s.base, kind), -1, offset, "corrupt index entry for offset "+itoa(offset)+": "+format, args...)
+	s.damage(s.partition.path(s.base, kind), -1, offset,
+		"corrupt index entry for offset "+itoa(offset)+": "+format, args...)
 }
 
 // finishIndexes reports index entries that matched no batch, and missing index files.
@@ -208,16 +228,35 @@ func (s *segmentCheck) finishIndexes() {
 		s.badEntry(segment.TimeIndexFile, w.times[0].Offset, "the segment ends at offset %d", s.offsets.expected-1)
 	}
 	s.txns.finish(s)
-	if s.indexed() && (!s.active || s.name.Topic != topic.ClusterMetadata) && !w.missing[segment.TimeIndexFile] && w.timestamp < w.maxTimestamp && len(s.holes) == 0 {
+	s.checkLargestTimestamp()
+	s.reportMissingIndexes()
+}
+
+// checkLargestTimestamp checks that the time index of a closed segment ends with its largest timestamp.
+func (s *segmentCheck) checkLargestTimestamp() {
+	w := &s.indexes
+	// The marker of a clean shutdown does not cover the metadata log.
+	isActiveMetadata := s.active && s.name.Topic == topic.ClusterMetadata
+	isClosed := s.indexed() && !isActiveMetadata
+	isComparable := !w.missing[segment.TimeIndexFile] && len(s.holes) == 0
+	if isClosed && isComparable && w.timestamp < w.maxTimestamp {
 		s.note(s.partition.path(s.base, segment.TimeIndexFile), -1, -1,
-			"the largest timestamp of the segment, %d, is not in the index; Kafka would use %d for retention and lookups by time", w.maxTimestamp, w.timestamp)
+			"the largest timestamp of the segment, %d, is not in the index; "+
+				"Kafka would use %d for retention and lookups by time", w.maxTimestamp, w.timestamp)
 	}
+}
+
+func (s *segmentCheck) reportMissingIndexes() {
+	w := &s.indexes
 	if s.name.Topic == topic.ClusterMetadata || s.setAside() { // gregor writes no indexes for these
 		return
 	}
 	if s.size == 0 {
-		if w.missing[segment.IndexFile] && w.missing[segment.TimeIndexFile] && (!s.active || s.afterGap) {
-			s.note(s.path, -1, s.base, "empty segment without index files, at an offset where no broker would create one")
+		hasNoIndex := w.missing[segment.IndexFile] && w.missing[segment.TimeIndexFile]
+		mayBeJustRolled := s.active && !s.afterGap
+		if hasNoIndex && !mayBeJustRolled {
+			s.note(s.path, -1, s.base,
+				"empty segment without index files, at an offset where no broker would create one")
 		}
 		return
 	}
@@ -229,6 +268,7 @@ func (s *segmentCheck) finishIndexes() {
 		report = s.note // Kafka 0.8 wrote no time index; a later broker creates it at its next flush
 	}
 	if w.missing[segment.TimeIndexFile] && s.sawTimes {
-		report(s.partition.path(s.base, segment.TimeIndexFile), -1, -1, "missing; lookups by time read the segment instead")
+		report(s.partition.path(s.base, segment.TimeIndexFile), -1, -1,
+			"missing; lookups by time read the segment instead")
 	}
 }

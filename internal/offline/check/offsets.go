@@ -2,6 +2,7 @@ package check
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/gregor-kafka/gregor/internal/storage/recovery"
 )
@@ -44,6 +45,7 @@ func (w *offsetWalk) segment(s *segmentCheck) {
 		w.started = true
 		w.expected = s.base
 	case s.base < w.expected:
+		// An empty segment has no batch that could be wrong, so the log end offset stays known.
 		w.inconsistent = w.inconsistent || s.size > 0
 		s.damage(s.path, 0, s.base, "segment begins below %d and overlaps the previous segment", w.expected)
 		if s.size > 0 {
@@ -57,7 +59,8 @@ func (w *offsetWalk) segment(s *segmentCheck) {
 	}
 }
 
-// skip records that the log continues after some offsets. If corrupt bytes precede them, their finding names the offsets.
+// skip records that the log continues after some offsets. If corrupt bytes precede them, their finding names the
+// offsets.
 func (w *offsetWalk) skip(s *segmentCheck, g gap) {
 	if w.lost {
 		s.amend(w.lostIn, g.from, fmt.Sprintf("; offsets %d-%d are affected", g.from, g.to-1))
@@ -77,11 +80,15 @@ func (w *offsetWalk) batch(s *segmentCheck, position int64, in batchInfo) (belon
 	belongs = true
 	now := batchLocation{s.path, position, in.first, in.last, w.expected}
 	length := in.last - in.first + 1
+	// The indexes store an offset relative to the base offset, in 32 bits.
+	fitsSegment := in.first >= s.base && in.last-s.base <= math.MaxInt32
 	switch {
-	case length <= 0 || in.first < s.base || in.last-s.base > 1<<31-1:
+	case length <= 0 || !fitsSegment:
 		w.inconsistent = true
-		s.damage(s.path, position, in.first, "batch has corrupt offsets: %d-%d do not belong in the segment with base offset %d", in.first, in.last, s.base)
-		w.expected += max(0, length)
+		s.damage(s.path, position, in.first,
+			"batch has corrupt offsets: %d-%d do not belong in the segment with base offset %d",
+			in.first, in.last, s.base)
+		w.expected += max(0, length) // the checksum covers the number of offsets, so the next batch can still fit
 		now.last = w.expected - 1
 		belongs = false
 	case in.first < w.expected:
@@ -102,10 +109,11 @@ func (w *offsetWalk) batch(s *segmentCheck, position int64, in batchInfo) (belon
 // Otherwise it reports both.
 func (w *offsetWalk) overlap(s *segmentCheck, now batchLocation, length int64) {
 	const wrong = "batch may have a corrupt base offset: its offsets %d-%d overlap those of the batch at byte %d, %d-%d"
-	shift := w.prev.first - w.prev.expected
+	shift := w.prev.first - w.prev.expected // the size of the gap before the previous batch
 	w.inconsistent = true
 	if shift > 0 && w.prev.path == s.path {
-		s.damage(w.prev.path, w.prev.position, w.prev.first, wrong, w.prev.first, w.prev.last, now.position, now.first, now.last)
+		s.damage(w.prev.path, w.prev.position, w.prev.first, wrong,
+			w.prev.first, w.prev.last, now.position, now.first, now.last)
 		if now.first == w.prev.last+1-shift {
 			w.expected = now.last + 1
 			return

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"path/filepath"
@@ -53,7 +54,8 @@ func (p *partition) loadProducers() error {
 		}
 		list, err := files.DecodeProducers(data)
 		if err != nil {
-			p.damage(path, -1, -1, "corrupt producer snapshot: %v; the broker rebuilds the state from an older snapshot and the log", err)
+			p.damage(path, -1, -1,
+				"corrupt producer snapshot: %v; the broker rebuilds the state from an older snapshot and the log", err)
 			continue
 		}
 		_, offset := files.Classify(name)
@@ -61,7 +63,9 @@ func (p *partition) loadProducers() error {
 		p.validateSnapshot(f)
 		p.producers.snapshots = append(p.producers.snapshots, f)
 	}
-	slices.SortFunc(p.producers.snapshots, func(a, b producerSnapshotFile) int { return int(max(-1, min(1, a.offset-b.offset))) })
+	slices.SortFunc(p.producers.snapshots, func(a, b producerSnapshotFile) int {
+		return cmp.Compare(a.offset, b.offset)
+	})
 	return nil
 }
 
@@ -73,7 +77,8 @@ func (p *partition) validateSnapshot(f producerSnapshotFile) {
 		case seen[e.ID]:
 			p.damage(f.path, position, -1, "corrupt producer snapshot: producer %d is listed twice", e.ID)
 		case e.LastOffset >= f.offset || e.TxnFirstOffset >= f.offset:
-			p.damage(f.path, position, e.LastOffset, "producer %d has last offset %d and transaction start offset %d, but the snapshot ends at %d",
+			p.damage(f.path, position, e.LastOffset,
+				"producer %d has last offset %d and transaction start offset %d, but the snapshot ends at %d",
 				e.ID, e.LastOffset, e.TxnFirstOffset, f.offset)
 		}
 		seen[e.ID] = true
@@ -83,10 +88,14 @@ func (p *partition) validateSnapshot(f producerSnapshotFile) {
 // batch replays the next valid batch.
 func (w *producerWalk) batch(s *segmentCheck, b record.Batch, in batchInfo) {
 	if len(w.snapshots) == 0 {
-		return
+		return // nothing is left to compare the state with
 	}
 	w.pass(s.partition, in.first)
-	if b.Magic() < 2 || b.ProducerID() < 0 || in.last < s.logStart || b.IsControl() && in.control != record.ControlAbort && in.control != record.ControlCommit {
+	hasProducer := b.Magic() >= 2 && b.ProducerID() >= 0
+	if !hasProducer || in.last < s.logStart {
+		return
+	}
+	if b.IsControl() && !in.endsTransaction() {
 		return
 	}
 	if w.producers == nil {
@@ -94,28 +103,41 @@ func (w *producerWalk) batch(s *segmentCheck, b record.Batch, in batchInfo) {
 	}
 	r := w.producers[b.ProducerID()]
 	if r == nil {
-		r = &replayed{ProducerEntry: files.ProducerEntry{ID: b.ProducerID(), Epoch: b.ProducerEpoch(), TxnFirstOffset: -1}, dataTimestamp: -1}
+		r = &replayed{
+			ProducerEntry: files.ProducerEntry{ID: b.ProducerID(), Epoch: b.ProducerEpoch(), TxnFirstOffset: -1},
+			dataTimestamp: -1,
+		}
 		r.forget()
 		w.producers[r.ID] = r
 	} else if r.Epoch != b.ProducerEpoch() {
-		r.Epoch, r.whole = b.ProducerEpoch(), true
+		r.Epoch = b.ProducerEpoch()
+		r.whole = true // the walk has seen the start of this epoch
 		r.forget()
 	}
 	r.Timestamp = b.MaxTimestamp()
 	r.marked = b.IsControl()
 	if r.marked {
-		r.CoordinatorEpoch, r.TxnFirstOffset, r.ended = in.coordinatorEpoch, -1, true
+		r.CoordinatorEpoch = in.coordinatorEpoch
+		r.TxnFirstOffset = -1
+		r.ended = true
 		return
 	}
-	r.whole, r.dataTimestamp = true, r.Timestamp
-	r.LastSequence, r.LastOffset, r.OffsetDelta = b.LastSequence(), in.last, b.LastOffsetDelta()
+	r.whole = true
+	r.dataTimestamp = r.Timestamp
+	r.LastSequence = b.LastSequence()
+	r.LastOffset = in.last
+	r.OffsetDelta = b.LastOffsetDelta()
 	if b.IsTransactional() && r.TxnFirstOffset < 0 {
 		r.TxnFirstOffset = in.first
 	}
 }
 
 // forget clears the producer's last batch, as a new producer epoch does.
-func (r *replayed) forget() { r.LastSequence, r.LastOffset, r.OffsetDelta = -1, -1, 0 }
+func (r *replayed) forget() {
+	r.LastSequence = -1
+	r.LastOffset = -1
+	r.OffsetDelta = 0
+}
 
 // pass checks the snapshots at or below the offset that the walk has reached.
 func (w *producerWalk) pass(p *partition, offset int64) {
@@ -123,7 +145,7 @@ func (w *producerWalk) pass(p *partition, offset int64) {
 		f := w.snapshots[0]
 		w.snapshots = w.snapshots[1:]
 		if w.lost || len(p.logs) == 0 || f.offset <= p.firstServed() {
-			continue
+			continue // the batches that it describes are corrupt or deleted
 		}
 		w.compare(p, f)
 	}
@@ -140,11 +162,11 @@ func (w *producerWalk) compare(p *partition, f producerSnapshotFile) {
 		r := w.producers[e.ID]
 		agrees := true
 		switch {
-		case r == nil:
+		case r == nil: // all its batches must have been removed
 			agrees = max(e.LastOffset, e.TxnFirstOffset) < p.wholeFrom()
 		case complete:
 			agrees = r.agrees(e, p.firstServed())
-		case r.Epoch == e.Epoch && r.whole && e.LastOffset >= 0:
+		case r.Epoch == e.Epoch && r.whole && e.LastOffset >= 0: // compaction may have removed a later batch
 			agrees = e.LastOffset > r.LastOffset || e.LastOffset == r.LastOffset && e.LastSequence == r.LastSequence
 		}
 		if agrees {
@@ -152,14 +174,19 @@ func (w *producerWalk) compare(p *partition, f producerSnapshotFile) {
 		}
 		position := files.ProducerPosition(i)
 		if r == nil {
-			p.damage(f.path, position, e.LastOffset, "producer %d has last offset %d and transaction start offset %d, but the log has no batch from it", e.ID, e.LastOffset, e.TxnFirstOffset)
+			p.damage(f.path, position, e.LastOffset,
+				"producer %d has last offset %d and transaction start offset %d, but the log has no batch from it",
+				e.ID, e.LastOffset, e.TxnFirstOffset)
 		} else {
-			p.damage(f.path, position, e.LastOffset, "producer snapshot does not match the log: it has %s; the log says %s", e.AppendText(nil), r.AppendText(nil))
+			p.damage(f.path, position, e.LastOffset,
+				"producer snapshot does not match the log: it has %s; the log says %s",
+				e.AppendText(nil), r.AppendText(nil))
 		}
 	}
 	for id, open := range open {
 		if open { // a producer with an open transaction does not expire
-			p.damage(f.path, -1, w.producers[id].TxnFirstOffset, "producer %d is not in the snapshot, although it has a transaction open since offset %d",
+			p.damage(f.path, -1, w.producers[id].TxnFirstOffset,
+				"producer %d is not in the snapshot, although it has a transaction open since offset %d",
 				id, w.producers[id].TxnFirstOffset)
 		}
 	}
@@ -168,27 +195,36 @@ func (w *producerWalk) compare(p *partition, f producerSnapshotFile) {
 // agrees reports whether snapshot entry e is consistent with the state that was replayed from offset start.
 func (r *replayed) agrees(e files.ProducerEntry, start int64) bool {
 	expired := r.marked && e.LastOffset < 0 // before its last marker
+	sameTimestamp := e.Timestamp == r.Timestamp || e.Timestamp == r.dataTimestamp
+	sameLastBatch := e.LastOffset == r.LastOffset && e.LastSequence == r.LastSequence && e.OffsetDelta == r.OffsetDelta
 	switch {
-	case e.Epoch != r.Epoch || r.whole && e.Timestamp != r.Timestamp && e.Timestamp != r.dataTimestamp:
+	case e.Epoch != r.Epoch:
 		return false
-	case !r.whole && e.LastOffset >= start:
+	case r.whole && !sameTimestamp:
 		return false
-	case r.whole && !expired && (e.LastOffset != r.LastOffset || e.LastSequence != r.LastSequence || e.OffsetDelta != r.OffsetDelta):
+	case !r.whole && e.LastOffset >= start: // the replay would have seen that batch
+		return false
+	case r.whole && !expired && !sameLastBatch:
 		return false
 	case r.marked && e.CoordinatorEpoch != r.CoordinatorEpoch:
 		return false
 	case e.TxnFirstOffset == r.TxnFirstOffset:
 		return true
 	}
-	return !r.ended && r.TxnFirstOffset >= 0 && 0 <= e.TxnFirstOffset && e.TxnFirstOffset < start
+	// The open transaction may have begun before the replay, unless a marker has come since.
+	mayHaveBegunEarlier := !r.ended && r.TxnFirstOffset >= 0
+	beginsEarlier := 0 <= e.TxnFirstOffset && e.TxnFirstOffset < start
+	return mayHaveBegunEarlier && beginsEarlier
 }
 
 // finish checks the snapshots at the log end offset, and reports those past it.
 func (w *producerWalk) finish(p *partition) {
 	w.pass(p, p.end())
 	for _, f := range w.snapshots {
-		if !p.torn {
-			p.damage(f.path, -1, f.offset, "producer snapshot is past the end of the log: the log ends at %d, so later records may be lost", p.end())
+		if !p.torn { // otherwise the invalid bytes explain it, and are reported
+			p.damage(f.path, -1, f.offset,
+				"producer snapshot is past the end of the log: the log ends at %d, so later records may be lost",
+				p.end())
 		}
 	}
 }

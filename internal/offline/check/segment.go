@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/offline/files"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // A recordVisitor is called for each record of a valid batch.
@@ -47,6 +48,19 @@ func (s *segmentCheck) inHole(position int64) bool {
 	return false
 }
 
+// checkHoles checks that the walk has reported no byte twice, although it reads the end of a growing file again.
+func (s *segmentCheck) checkHoles() error {
+	var end int64
+	for _, h := range s.holes {
+		if h.from < end || h.to < h.from {
+			return fmt.Errorf("%s: the corrupt range [%d, %d) follows one that ends at byte %d",
+				s.path, h.from, h.to, end)
+		}
+		end = h.to
+	}
+	return nil
+}
+
 // walkSegment checks a .log file and its indexes.
 func (p *partition) walkSegment(ctx context.Context, base int64, active bool) (err error) {
 	path := p.path(base, segment.LogFile)
@@ -72,6 +86,9 @@ func (p *partition) walkSegment(ctx context.Context, base int64, active bool) (e
 		sp, err := scan.Next()
 		switch {
 		case err == io.EOF:
+			if invariant.Enabled() {
+				invariant.Assert(s.checkHoles())
+			}
 			s.finishIndexes()
 			return nil
 		case errors.Is(err, io.ErrUnexpectedEOF):
@@ -127,20 +144,22 @@ func (s *segmentCheck) bad(sp files.Span) {
 	offset := s.offsets.expected
 	switch {
 	case sp.Batch != nil:
-		s.damage(s.path, sp.Position, offset, "corrupt batch of %d bytes: %s; consumers cannot read it unless it is repaired from another replica", sp.Batch.Size(), plain(sp.Err))
+		s.damage(s.path, sp.Position, offset,
+			"corrupt batch of %d bytes: %s; consumers cannot read it unless it is repaired from another replica",
+			sp.Batch.Size(), plain(sp.Err))
 	case sp.End < s.size:
-		s.damage(s.path, sp.Position, offset, "corrupt data: %s; the next valid batch is at byte %d", plain(sp.Err), sp.End)
+		s.damage(s.path, sp.Position, offset, "corrupt data: %s; the next valid batch is at byte %d",
+			plain(sp.Err), sp.End)
 	default:
-		severity := Damage
-		if s.active && s.mayBeTornWrite(offset) {
-			severity = Note
-		}
-		s.add(Finding{s.path, sp.Position, offset, severity,
-			fmt.Sprintf("%s; the last %d bytes of the segment contain no valid batch", plain(sp.Err), sp.End-sp.Position)})
+		isTornWrite := s.active && s.mayBeTornWrite(offset)
+		s.addf(damageIf(!isTornWrite), s.path, sp.Position, offset,
+			"%s; the last %d bytes of the segment contain no valid batch", plain(sp.Err), sp.End-sp.Position)
 		s.torn = s.torn || s.active
 	}
 	s.holes = append(s.holes, hole{sp.Position, sp.End})
-	s.offsets.lost, s.offsets.lostIn = true, s.path
+	// The bytes may have held any batch, so the comparisons that depend on earlier batches are relaxed.
+	s.offsets.lost = true
+	s.offsets.lostIn = s.path
 	s.txns.lost = true
 	s.producers.lost = true
 }
@@ -164,7 +183,8 @@ func (s *segmentCheck) good(sp files.Span) {
 	b := sp.Batch
 	in, err := s.inspect(b, sp.Records)
 	if err != nil {
-		s.damage(s.path, sp.Position, b.BaseOffset(), "batch of %d bytes has a valid checksum but malformed records: %v", b.Size(), err)
+		s.damage(s.path, sp.Position, b.BaseOffset(),
+			"batch of %d bytes has a valid checksum but malformed records: %v", b.Size(), err)
 	}
 	s.batches++
 	if b.Magic() == 0 {
@@ -173,9 +193,12 @@ func (s *segmentCheck) good(sp files.Span) {
 		s.sawTimes = true
 	}
 	if b.Magic() == 2 && in.holed() {
-		s.partition.compacted, s.partition.holed = true, true
+		// The log was compacted at some time, whatever its policy is now.
+		s.partition.compacted = true
+		s.partition.holed = true
 	}
 	if !s.offsets.batch(s, sp.Position, in) {
+		// The other files describe the batch under its right offsets, so comparing them would blame intact files.
 		s.holes = append(s.holes, hole{sp.Position, sp.End})
 		return
 	}
@@ -200,6 +223,11 @@ type batchInfo struct {
 // holed reports whether compaction has removed records from the batch.
 func (in *batchInfo) holed() bool { return in.count >= 0 && in.count <= in.last-in.first }
 
+// endsTransaction reports whether the batch is an ABORT or COMMIT marker.
+func (in *batchInfo) endsTransaction() bool {
+	return in.control == record.ControlAbort || in.control == record.ControlCommit
+}
+
 const noControl record.ControlType = -1
 
 // inspect checks that the records of a batch can be decoded, match the count in the header, and have increasing offsets
@@ -207,10 +235,13 @@ const noControl record.ControlType = -1
 // only where necessary.
 func (s *segmentCheck) inspect(b record.Batch, known error) (in batchInfo, err error) {
 	in = batchInfo{first: b.BaseOffset(), last: b.LastOffset(), count: int64(b.Count()), control: noControl}
-	if known != nil || b.Magic() == 2 && !b.IsControl() && s.records == nil {
+	// An old format has its first offset and its count only in the records.
+	headerSuffices := b.Magic() == 2 && !b.IsControl() && s.records == nil
+	if known != nil || headerSuffices {
 		return in, known
 	}
-	before, n := int64(math.MinInt64), int64(0)
+	before := int64(math.MinInt64)
+	var n int64
 	for r, err := range b.AllRecords() {
 		if err != nil {
 			return in, err
@@ -243,7 +274,7 @@ func (s *segmentCheck) visit(b record.Batch, r *record.Record, in *batchInfo) er
 			return err
 		}
 		in.control = t
-		if t == record.ControlAbort || t == record.ControlCommit {
+		if in.endsTransaction() {
 			in.coordinatorEpoch, err = record.ParseEndTxn(r.Value)
 		}
 		return err

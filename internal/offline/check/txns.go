@@ -11,8 +11,8 @@ type txnWalk struct {
 	last map[int64]int64 // producer id -> offset of its last marker
 	lost bool            // a corrupt batch may have begun or ended a transaction
 
-	// emptiedEnd is the offset after the last transactional batch that compaction has emptied. When a replica copies such
-	// a batch, Kafka starts a transaction there and gregor does not, so an index may or may not include it.
+	// emptiedEnd is the offset after the last transactional batch that compaction has emptied. When a replica copies
+	// such a batch, Kafka starts a transaction there and gregor does not, so an index may or may not include it.
 	emptiedEnd int64
 }
 
@@ -21,7 +21,8 @@ func (w *txnWalk) batch(s *segmentCheck, b record.Batch, in batchInfo) {
 		return
 	}
 	if w.open == nil {
-		w.open, w.last = map[int64]int64{}, map[int64]int64{}
+		w.open = map[int64]int64{}
+		w.last = map[int64]int64{}
 	}
 	for _, t := range s.losses.txns { // gregor-transactions ends those whose marker is lost
 		if first, ok := w.open[t.ProducerID]; ok && first < t.EndOffset && t.EndOffset <= in.first {
@@ -39,13 +40,16 @@ func (w *txnWalk) batch(s *segmentCheck, b record.Batch, in batchInfo) {
 		}
 		return
 	}
-	if in.control == record.ControlAbort || in.control == record.ControlCommit {
+	if in.endsTransaction() {
 		s.losses.marker(id, in.last)
 	}
 	first, known := w.open[id]
 	delete(w.open, id)
 	if in.control == record.ControlAbort {
-		w.abort(s, segment.AbortedTxn{ProducerID: id, FirstOffset: first, LastOffset: in.last, LastStableOffset: w.stable(in.last)}, known)
+		want := segment.AbortedTxn{
+			ProducerID: id, FirstOffset: first, LastOffset: in.last, LastStableOffset: w.stable(in.last),
+		}
+		w.abort(s, want, known)
 	}
 	w.last[id] = in.last
 }
@@ -76,8 +80,10 @@ func (w *txnWalk) abort(s *segmentCheck, want segment.AbortedTxn, known bool) {
 	got := (*list)[0]
 	*list = (*list)[1:]
 	marker, ended := w.last[want.ProducerID]
-	if ended && got.FirstOffset <= marker || w.wrong(got, want, known, max(s.partition.wholeFrom(), w.emptiedEnd)) {
-		s.damage(s.partition.path(s.base, segment.TxnIndexFile), -1, got.LastOffset, "transaction index does not match the log: entry %+v, the log says %+v", got, want)
+	includesEarlierTxn := ended && got.FirstOffset <= marker
+	if includesEarlierTxn || w.wrong(got, want, known, max(s.partition.wholeFrom(), w.emptiedEnd)) {
+		s.damage(s.partition.path(s.base, segment.TxnIndexFile), -1, got.LastOffset,
+			"transaction index does not match the log: entry %+v, the log says %+v", got, want)
 	}
 }
 
@@ -88,17 +94,19 @@ func (w *txnWalk) wrong(got, want segment.AbortedTxn, known bool, whole int64) b
 	case got.ProducerID != want.ProducerID, got.FirstOffset < 0, got.FirstOffset > got.LastOffset,
 		got.LastStableOffset < 0, got.LastStableOffset > got.LastOffset+1:
 		return true
-	case w.lost:
+	case w.lost: // the transaction may have begun in a corrupt range
 		return known && got.FirstOffset > want.FirstOffset
-	case !known:
+	case !known: // all its batches must have been removed
 		return got.FirstOffset >= whole
 	}
-	return got.FirstOffset > want.FirstOffset || got.FirstOffset < want.FirstOffset && got.FirstOffset >= whole ||
-		got.LastStableOffset > want.LastStableOffset || got.LastStableOffset < want.LastStableOffset && got.LastStableOffset >= whole
+	// Removed batches can only make an offset of the log higher than that of the entry.
+	contradicts := func(got, want int64) bool { return got > want || got < want && got >= whole }
+	return contradicts(got.FirstOffset, want.FirstOffset) || contradicts(got.LastStableOffset, want.LastStableOffset)
 }
 
-// firstServed returns the log start offset, or the base offset of the first segment if that is higher. Kafka and earlier
-// releases forget the batches below it at a restart, so snapshots and transaction indexes may or may not reflect them.
+// firstServed returns the log start offset, or the base offset of the first segment if that is higher. Kafka and
+// earlier releases forget the batches below it at a restart, so snapshots and transaction indexes may or may not
+// reflect them.
 func (p *partition) firstServed() int64 { return max(p.logs[0], p.logStart) }
 
 // wholeFrom returns the offset from which neither compaction nor a deletion has removed a batch, as far as the walk has
@@ -117,7 +125,8 @@ func (p *partition) wholeFrom() int64 {
 func (w *txnWalk) reportUnindexed(s *segmentCheck, want segment.AbortedTxn) {
 	path := s.partition.path(s.base, segment.TxnIndexFile)
 	if !s.indexes.missing[segment.TxnIndexFile] {
-		s.damage(path, -1, want.LastOffset, "the aborted transaction of producer %d, offsets %d-%d, is not in the index; read_committed consumers may receive its records",
+		s.damage(path, -1, want.LastOffset, "the aborted transaction of producer %d, offsets %d-%d, "+
+			"is not in the index; read_committed consumers may receive its records",
 			want.ProducerID, want.FirstOffset, want.LastOffset)
 	} else if !s.indexes.txnsReported && !s.setAside() {
 		s.indexes.txnsReported = true
@@ -127,7 +136,8 @@ func (w *txnWalk) reportUnindexed(s *segmentCheck, want segment.AbortedTxn) {
 
 func (w *txnWalk) reportUnmatched(s *segmentCheck, a segment.AbortedTxn) {
 	if !w.lost && !s.losses.isRecordedAbort(a) {
-		s.damage(s.partition.path(s.base, segment.TxnIndexFile), -1, a.LastOffset, "transaction index does not match the log: entry %+v has no ABORT marker at its last offset", a)
+		s.damage(s.partition.path(s.base, segment.TxnIndexFile), -1, a.LastOffset,
+			"transaction index does not match the log: entry %+v has no ABORT marker at its last offset", a)
 	}
 }
 
