@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/offline/files"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -63,13 +64,15 @@ func (p *partition) loadEpochs() error {
 	before := checkpoint.EpochEntry{Epoch: -1, StartOffset: -1}
 	for _, e := range entries {
 		if e.Epoch <= before.Epoch || e.StartOffset <= before.StartOffset {
-			p.damage(p.epochsPath(), -1, e.StartOffset, "entries are out of order: epoch %d at offset %d follows epoch %d at offset %d",
+			p.damage(p.epochsPath(), -1, e.StartOffset,
+				"entries are out of order: epoch %d at offset %d follows epoch %d at offset %d",
 				e.Epoch, e.StartOffset, before.Epoch, before.StartOffset)
 			return nil
 		}
 		before = e
 	}
-	p.epochs.entries, p.epochs.present = entries, true
+	p.epochs.entries = entries
+	p.epochs.present = true
 	return nil
 }
 
@@ -77,7 +80,7 @@ func (p *partition) loadEpochs() error {
 // resets the walk.
 func (w *epochWalk) batch(s *segmentCheck, position int64, b record.Batch) {
 	if b.Magic() < 2 {
-		w.count, w.mismatches, w.more, w.unlisted, w.early = 0, nil, 0, 0, epochMismatch{}
+		w.forgetComparisons()
 		return
 	}
 	epoch := b.LeaderEpoch()
@@ -88,34 +91,21 @@ func (w *epochWalk) batch(s *segmentCheck, position int64, b record.Batch) {
 	first := b.BaseOffset()
 	w.checkOrder(epochMismatch{s.path, position, first, epoch, w.prev.got})
 	if first < w.coveredFrom(s) {
-		if from := max(first, s.logStart); b.LastOffset() >= from && len(w.entries) > 0 && from < w.entries[0].StartOffset && w.early.path == "" {
-			w.early = epochMismatch{path: s.path, position: position, offset: from}
-		}
-		if len(w.entries) > 0 && first < w.entries[0].StartOffset && epoch > w.entries[0].Epoch {
-			w.outOfOrder = append(w.outOfOrder, epochMismatch{s.path, position, first, epoch, w.entries[0].Epoch})
-		}
+		w.checkUncovered(s, position, b)
 		return
 	}
 	w.count++
-	for w.next > 0 && w.entries[w.next-1].StartOffset > first {
-		w.next--
-	}
-	for w.next < len(w.entries) && w.entries[w.next].StartOffset <= first {
-		w.next++
-	}
-	want := int32(-1)
-	if w.next > 0 {
-		want = w.entries[w.next-1].Epoch
-	}
+	want := w.seek(first)
 	now := epochMismatch{s.path, position, first, epoch, want}
+	exceedsLastEntry := len(w.entries) > 0 && w.next == len(w.entries) && epoch > want
 	switch {
-	case len(w.entries) > 0 && w.next == len(w.entries) && epoch > want && s.epochsMayLag(first):
+	case exceedsLastEntry && s.epochsMayLag(first):
 		w.unlisted++
 		if w.unlisted == 1 {
 			w.firstUnlisted = now
 		}
 		return
-	case w.unlisted > 0:
+	case w.unlisted > 0: // they were not the last batches, so a crash does not explain them
 		w.addMismatch(w.firstUnlisted, w.unlisted)
 		w.unlisted = 0
 	}
@@ -124,9 +114,61 @@ func (w *epochWalk) batch(s *segmentCheck, position int64, b record.Batch) {
 	}
 }
 
+// forgetComparisons drops the results of comparing earlier batches with the file.
+func (w *epochWalk) forgetComparisons() {
+	w.count = 0
+	w.mismatches = nil
+	w.more = 0
+	w.unlisted = 0
+	w.early = epochMismatch{}
+}
+
+// checkUncovered checks a batch that starts below coveredFrom. The file has no epoch for it, only an upper limit.
+func (w *epochWalk) checkUncovered(s *segmentCheck, position int64, b record.Batch) {
+	if len(w.entries) == 0 {
+		return
+	}
+	oldest := w.entries[0]
+	from := max(b.BaseOffset(), s.logStart)
+	isServed := b.LastOffset() >= from
+	if isServed && from < oldest.StartOffset && w.early.path == "" {
+		w.early = epochMismatch{path: s.path, position: position, offset: from}
+	}
+	if b.BaseOffset() < oldest.StartOffset && b.LeaderEpoch() > oldest.Epoch {
+		w.outOfOrder = append(w.outOfOrder,
+			epochMismatch{s.path, position, b.BaseOffset(), b.LeaderEpoch(), oldest.Epoch})
+	}
+}
+
+// seek moves to the entry for an offset, and returns its epoch, or -1.
+func (w *epochWalk) seek(offset int64) int32 {
+	// The previous batch may have had a corrupt base offset that was too high.
+	for w.next > 0 && w.entries[w.next-1].StartOffset > offset {
+		w.next--
+	}
+	for w.next < len(w.entries) && w.entries[w.next].StartOffset <= offset {
+		w.next++
+	}
+	if w.next == 0 {
+		return -1
+	}
+	return w.entries[w.next-1].Epoch
+}
+
+// checkCounts checks the numbers by which blameMismatches decides whether the file or the batches are corrupt.
+func (w *epochWalk) checkCounts() error {
+	if odd := len(w.mismatches) + w.more + w.unlisted; odd > w.count {
+		return fmt.Errorf("%d of %d batches have an unexpected leader epoch", odd, w.count)
+	}
+	if w.more > 0 && len(w.mismatches) == 0 {
+		return fmt.Errorf("%d leader epoch mismatches are counted, but none is listed", w.more)
+	}
+	return nil
+}
+
 // epochsMayLag reports whether the batch at an offset may be newer than the last write of leader-epoch-checkpoint. The
-// marker of a clean shutdown does not cover the metadata log, which is closed separately and then records its end in the
-// name of a producer snapshot.
+// marker of a clean shutdown does not cover the metadata log, which is closed separately and then records its end in
+// the name of a producer snapshot.
 func (p *partition) epochsMayLag(offset int64) bool {
 	if p.name.Topic != topic.ClusterMetadata || !p.clean {
 		return !p.clean
@@ -168,18 +210,21 @@ func (w *epochWalk) checkOrder(now epochMismatch) {
 			w.prev = w.before
 		} else {
 			w.outOfOrder = append(w.outOfOrder, now)
-			return
+			return // the next batch is not compared with a corrupt epoch
 		}
 	}
-	w.before, w.prev = w.prev, now
+	w.before = w.prev
+	w.prev = now
 }
 
 // reportOutOfOrder reports the batches whose epoch contradicts their neighbors, unless they are already reported for
 // contradicting the file.
 func (p *partition) reportOutOfOrder() {
 	for _, e := range p.epochs.outOfOrder[:min(len(p.epochs.outOfOrder), findingsMax)] {
-		if !slices.ContainsFunc(p.epochs.mismatches, func(o epochMismatch) bool { return o.path == e.path && o.position == e.position }) {
-			p.damage(e.path, e.position, e.offset, "batch has leader epoch %d, but the neighboring batches have %d", e.got, e.want)
+		isSameBatch := func(o epochMismatch) bool { return o.path == e.path && o.position == e.position }
+		if !slices.ContainsFunc(p.epochs.mismatches, isSameBatch) {
+			p.damage(e.path, e.position, e.offset, "batch has leader epoch %d, but the neighboring batches have %d",
+				e.got, e.want)
 		}
 	}
 }
@@ -191,12 +236,9 @@ func (p *partition) checkLeaderEpoch() {
 	if p.leaderEpoch == unknown || last.got <= p.leaderEpoch {
 		return
 	}
-	severity := Note
-	if p.clean {
-		severity = Damage
-	}
-	p.add(Finding{last.path, last.position, last.offset, severity, "batch has leader epoch " + itoa(int64(last.got)) + ", but the partition's latest epoch in the metadata log is " +
-		itoa(int64(p.leaderEpoch)) + "; the metadata log is truncated, or the batch's epoch is corrupt"})
+	p.addf(damageIf(p.clean), last.path, last.position, last.offset,
+		"batch has leader epoch %d, but the partition's latest epoch in the metadata log is %d; "+
+			"the metadata log is truncated, or the batch's epoch is corrupt", last.got, p.leaderEpoch)
 }
 
 // reportEarly reports a log start offset below the first leader epoch entry. The broker advances both together, but a
@@ -206,12 +248,10 @@ func (p *partition) reportEarly() {
 	if e.path == "" {
 		return
 	}
-	severity := Note
-	if p.clean {
-		severity = Damage
-	}
-	p.add(Finding{filepath.Join(filepath.Dir(p.dir), checkpoint.LogStartOffsets), -1, e.offset, severity, p.name.String() + " starts at offset " +
-		itoa(e.offset) + ", but its leader epochs start at " + itoa(p.epochs.entries[0].StartOffset) + "; the log start offset is too low, so deleted records may reappear"})
+	p.addf(damageIf(p.clean), filepath.Join(filepath.Dir(p.dir), checkpoint.LogStartOffsets), -1, e.offset,
+		"%v starts at offset %d, but its leader epochs start at %d; "+
+			"the log start offset is too low, so deleted records may reappear",
+		p.name, e.offset, p.epochs.entries[0].StartOffset)
 }
 
 // checkBlankEpochs reports a zero-length file if the log has batches with epochs that are followed by messages in
@@ -227,9 +267,12 @@ func (p *partition) checkBlankEpochs() error {
 	return err
 }
 
-// checkEpochs reports epoch mismatches. It blames the file if most batches contradict it, and otherwise the batches.
+// checkEpochs reports what the walk has found about the leader epochs.
 func (p *partition) checkEpochs() error {
 	w := &p.epochs
+	if invariant.Enabled() {
+		invariant.Assert(w.checkCounts())
+	}
 	p.reportOutOfOrder()
 	p.checkLeaderEpoch()
 	p.reportEarly()
@@ -240,45 +283,66 @@ func (p *partition) checkEpochs() error {
 	exists := p.kinds[checkpoint.LeaderEpochs] == files.EpochCheckpoint
 	if w.unlisted > 0 {
 		e := w.firstUnlisted
-		p.note(e.path, e.position, e.offset, "leader epoch %d is not in %s after an unclean shutdown; the next startup adds it", e.got, checkpoint.LeaderEpochs)
+		p.note(e.path, e.position, e.offset,
+			"leader epoch %d is not in %s after an unclean shutdown; the next startup adds it",
+			e.got, checkpoint.LeaderEpochs)
 	}
-	switch odd := len(w.mismatches) + w.more; {
+	isMetadataLog := p.name.Topic == topic.ClusterMetadata && p.hasLogDir
+	switch {
 	case !exists && p.appeared(p.epochsPath()): // a running broker has just created it
 	case !exists && p.setAside():
 	case p.epochsAwaitFirstWrite(exists):
-		p.note(p.epochsPath(), -1, -1, "no leader epoch is listed after an unclean shutdown; the next startup adds them")
+		p.note(p.epochsPath(), -1, -1,
+			"no leader epoch is listed after an unclean shutdown; the next startup adds them")
 	case !exists:
 		p.damage(p.epochsPath(), -1, -1, "missing, although the log has batches with leader epochs")
 	case !w.present: // already reported
-	case len(w.entries) == 0 && p.name.Topic == topic.ClusterMetadata && p.hasLogDir && p.epochsMayLag(0): // a node's first run
-		p.note(p.epochsPath(), -1, -1, "no leader epoch is listed after an unclean shutdown; the next startup adds them")
+	case len(w.entries) == 0 && isMetadataLog && p.epochsMayLag(0): // a node's first run
+		p.note(p.epochsPath(), -1, -1,
+			"no leader epoch is listed after an unclean shutdown; the next startup adds them")
 		return p.checkBlankEpochs()
 	case len(w.entries) == 0:
 		p.damage(p.epochsPath(), -1, -1, "empty, although the log has batches with leader epochs")
 	default:
-		if odd > 0 && (2*odd > w.count || w.count == 1) {
-			e := w.mismatches[0]
-			p.damage(p.epochsPath(), -1, e.offset, "lists epoch %d at offset %d, but the batch there has epoch %d", e.want, e.offset, e.got)
-		}
-		if 2*odd <= w.count || w.count == 1 {
-			for _, e := range w.mismatches {
-				p.damage(e.path, e.position, e.offset, "batch has leader epoch %d, but %s says %d", e.got, checkpoint.LeaderEpochs, e.want)
-			}
-		}
+		p.blameMismatches()
 	}
 	p.checkLastEpoch(Damage)
 	return nil
 }
 
-// epochsAwaitFirstWrite reports whether a crash may have come between the first batch with an epoch and its entry. The file is
-// then missing or has only its header.
+// blameMismatches reports the file if most batches contradict it, and otherwise the batches that do.
+func (p *partition) blameMismatches() {
+	w := &p.epochs
+	odd := len(w.mismatches) + w.more
+	if odd == 0 {
+		return
+	}
+	mostDisagree := 2*odd > w.count
+	if mostDisagree {
+		e := w.mismatches[0]
+		p.damage(p.epochsPath(), -1, e.offset, "lists epoch %d at offset %d, but the batch there has epoch %d",
+			e.want, e.offset, e.got)
+	}
+	isOnlyBatch := w.count == 1 // nothing shows which of the two is right, so both are reported
+	if !mostDisagree || isOnlyBatch {
+		for _, e := range w.mismatches {
+			p.damage(e.path, e.position, e.offset, "batch has leader epoch %d, but %s says %d",
+				e.got, checkpoint.LeaderEpochs, e.want)
+		}
+	}
+}
+
+// epochsAwaitFirstWrite reports whether a crash may have come between the first batch with an epoch and its entry. The
+// file is then missing or has only its header.
 func (p *partition) epochsAwaitFirstWrite(exists bool) bool {
 	w := &p.epochs
-	if len(w.entries) > 0 || !p.crashed() || len(w.mismatches) == 0 || w.mismatches[0].offset < p.recoveryPoint {
+	allAreUnsynced := len(w.mismatches) > 0 && w.mismatches[0].offset >= p.recoveryPoint
+	if len(w.entries) > 0 || !p.crashed() || !allAreUnsynced {
 		return false
 	}
 	info, err := p.fs.Stat(p.epochsPath())
-	return !exists || w.present && err == nil && info.Size() > 0
+	hasHeader := w.present && err == nil && info.Size() > 0
+	return !exists || hasHeader
 }
 
 // checkLastEpoch checks that the last entry does not start past the log end offset.
@@ -288,5 +352,7 @@ func (p *partition) checkLastEpoch(severity Severity) {
 		return
 	}
 	e := list[len(list)-1]
-	p.add(Finding{p.epochsPath(), -1, e.StartOffset, severity, fmt.Sprintf("epoch %d begins at offset %d, but the log ends at %d; the end of the log may be lost", e.Epoch, e.StartOffset, p.end())})
+	p.addf(severity, p.epochsPath(), -1, e.StartOffset,
+		"epoch %d begins at offset %d, but the log ends at %d; the end of the log may be lost",
+		e.Epoch, e.StartOffset, p.end())
 }
