@@ -34,9 +34,13 @@ type bucketRun struct {
 // Bucket checks the remote segments that args select; see files.SelectRemote. It only lists and reads. An error means
 // that the store failed or that a key is missing, and the report is then incomplete. Options.FS and Wait are not used.
 func Bucket(ctx context.Context, storage *remote.Storage, args []string, o Options) (*BucketReport, error) {
-	b := &bucketRun{checkRun: checkRun{o: o, began: time.Now()}, storage: storage, workers: make(chan struct{}, max(1, o.Workers))}
+	b := &bucketRun{
+		checkRun: checkRun{o: o, began: time.Now()},
+		storage:  storage,
+		workers:  make(chan struct{}, max(1, o.Workers)),
+	}
 	report := &BucketReport{}
-	backups, err := readBackups(ctx, storage)
+	backups, err := readBackups(ctx, storage) // before the listing; see checkEnds
 	if err != nil {
 		return report, err
 	}
@@ -54,20 +58,13 @@ func Bucket(ctx context.Context, storage *remote.Storage, args []string, o Optio
 	}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	var partitions []*remotePartition
-	for _, listed := range files.ByPartition(list) {
-		p := &remotePartition{listed: listed, results: map[uuid.UUID]*remoteResult{}}
-		// Gaps can be found only if all segments are selected.
-		p.whole = !slices.ContainsFunc(listed, func(l remote.Listed) bool {
-			return slices.ContainsFunc(args, func(arg string) bool { return strings.Contains(arg, l.Segment.ID.String()) })
-		})
-		partitions = append(partitions, p)
-	}
+	partitions := newRemotePartitions(list, args)
 	b.checkSegments(ctx, stop, partitions)
 	var noKey error
 	spans := map[remote.Partition]span{}
 	for _, p := range partitions {
-		id, found := p.listed[0].Segment.Partition, p.findings()
+		id := p.listed[0].Segment.Partition // listAgain may leave no segment
+		found := p.findings()
 		if found.damaged() && ctx.Err() == nil {
 			if err := p.listAgain(ctx, storage); err != nil {
 				stop(err)
@@ -95,7 +92,7 @@ func Bucket(ctx context.Context, storage *remote.Storage, args []string, o Optio
 	if err := b.checkEnds(ctx, backups, spans, args, found); err != nil {
 		stop(err)
 	}
-	if len(args) == 0 && ctx.Err() == nil {
+	if len(args) == 0 && ctx.Err() == nil { // these objects belong to no selection of segments
 		others.report(found)
 		for _, err := range backups.skipped {
 			if errors.Is(err, remote.ErrNoKey) {
@@ -106,7 +103,8 @@ func Bucket(ctx context.Context, storage *remote.Storage, args []string, o Optio
 		}
 	}
 	report.Findings = append(report.Findings, found.take(remote.StatePrefix)...)
-	report.Bytes, report.Elapsed = b.done.Load(), time.Since(b.began)
+	report.Bytes = b.done.Load()
+	report.Elapsed = time.Since(b.began)
 	return report, cmp.Or(context.Cause(ctx), noKey)
 }
 
@@ -127,6 +125,7 @@ func (b *bucketRun) checkSegments(ctx context.Context, stop context.CancelCauseF
 			b.workers <- struct{}{}
 			running.Go(func() {
 				defer func() { <-b.workers }()
+				// A missing key affects only the segments that need it, so the others are still checked.
 				if r.err = b.checkSegment(ctx, l, r); r.err != nil && !errors.Is(r.err, remote.ErrNoKey) {
 					stop(r.err)
 				}
@@ -140,8 +139,23 @@ func (b *bucketRun) checkSegments(ctx context.Context, stop context.CancelCauseF
 type remotePartition struct {
 	name    string
 	listed  []remote.Listed
-	whole   bool
+	whole   bool // all its segments are selected
 	results map[uuid.UUID]*remoteResult
+}
+
+// newRemotePartitions groups the segments that args have selected by partition.
+func newRemotePartitions(list []remote.Listed, args []string) (partitions []*remotePartition) {
+	isNamed := func(l remote.Listed) bool {
+		return slices.ContainsFunc(args, func(arg string) bool { return strings.Contains(arg, l.Segment.ID.String()) })
+	}
+	for _, listed := range files.ByPartition(list) {
+		partitions = append(partitions, &remotePartition{
+			listed:  listed,
+			whole:   !slices.ContainsFunc(listed, isNamed), // gaps can be found only if all segments are selected
+			results: map[uuid.UUID]*remoteResult{},
+		})
+	}
+	return partitions
 }
 
 // listAgain replaces the listing, because a running cluster may have uploaded or deleted segments during the check. It
@@ -173,7 +187,7 @@ func (p *remotePartition) findings() *collector {
 		p.name = l.Segment.Partition.String()
 		r := p.results[l.Segment.ID]
 		if r == nil {
-			break
+			break // the run was stopped
 		}
 		for _, f := range r.findings {
 			found.add(f)
@@ -183,10 +197,12 @@ func (p *remotePartition) findings() *collector {
 		}
 		if start := l.Segment.Start; p.whole && before != nil && start > before.end+1 {
 			missing := fmt.Sprintf("offsets %d-%d are missing before this segment", before.end+1, start-1)
+			// An end that was derived from the objects is too low if compaction has removed the last records.
 			if before.endUnrecorded && (before.compacted || r.compacted) {
 				found.note(l.Objects[0].Key, -1, before.end+1, "%s; compaction may have removed them", missing)
 			} else {
-				found.damage(l.Objects[0].Key, -1, before.end+1, "%s; they are lost unless the log start offset is at least %d", missing, start)
+				found.damage(l.Objects[0].Key, -1, before.end+1,
+					"%s; they are lost unless the log start offset is at least %d", missing, start)
 			}
 		}
 		if !r.described {
@@ -209,13 +225,15 @@ func (o *otherObjects) add(object objectstore.Object) {
 	if o.count == 0 || object.Key < o.first {
 		o.first = object.Key
 	}
-	o.count, o.size = o.count+1, o.size+object.Size
+	o.count++
+	o.size += object.Size
 }
 
 func (o *otherObjects) report(found *collector) {
 	if o.count > 0 {
 		name := strconv.Quote(o.first) // a key may contain control characters
-		found.note(name[1:len(name)-1], -1, -1, "belongs to no segment (%s of %s in all); the bucket may be shared, or the prefix may be wrong",
+		found.note(name[1:len(name)-1], -1, -1,
+			"belongs to no segment (%s of %s in all); the bucket may be shared, or the prefix may be wrong",
 			human.Count(o.count, "such object"), human.Bytes(o.size))
 	}
 }

@@ -23,29 +23,33 @@ func (b *bucketRun) checkHistories(ctx context.Context, p *remotePartition, foun
 	var segments []*remote.Segment
 	for _, l := range p.listed {
 		r := p.results[l.Segment.ID]
+		wasChecked := r != nil && r.described && r.err == nil
 		if foreign.Has(l.Segment.ID) {
-			found.note(l.Objects[0].Key, -1, l.Segment.Start, "belongs to a discarded history, and is neither used nor deleted (docs/rescue.md)")
-		} else if r != nil && r.described && r.err == nil && !r.damaged() {
+			found.note(l.Objects[0].Key, -1, l.Segment.Start,
+				"belongs to a discarded history, and is neither used nor deleted (docs/rescue.md)")
+		} else if wasChecked && !r.damaged() { // a corrupt segment would differ from the others anyway
 			segments = append(segments, &r.segment)
 		}
 	}
 	result, err := divergence.Find(ctx, b.storage, segments)
 	if e, ok := errors.AsType[*remote.CorruptError](err); ok {
-		found.note(e.Object, -1, e.Start, "changed during the check (%v), so overlapping segments were not compared; repeat the check", e.Err)
+		found.note(e.Object, -1, e.Start,
+			"changed during the check (%v), so overlapping segments were not compared; repeat the check", e.Err)
 		return nil
 	}
 	const remedy = "move the objects of the discarded history out of the tier (docs/rescue.md)"
 	for _, c := range result.Conflicts {
 		if c.Rollback {
 			found.damage(b.storage.Object(c.Earlier), -1, c.Offset, "%v; %s", c, remedy)
-			delete(result.Losers, c.Earlier.ID)
+			delete(result.Losers, c.Earlier.ID) // so that it is reported only once
 		} else {
 			found.note(b.storage.Object(c.Earlier), -1, c.Offset, "%v; the higher leader epoch counts", c)
 		}
 	}
 	for _, s := range segments {
 		if result.Losers[s.ID] {
-			found.damage(b.storage.Object(s), -1, s.Start, "%v continues a history that conflicts with later uploads; %s", s, remedy)
+			found.damage(b.storage.Object(s), -1, s.Start,
+				"%v continues a history that conflicts with later uploads; %s", s, remedy)
 		}
 	}
 	return err

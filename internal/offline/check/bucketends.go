@@ -27,7 +27,8 @@ type backupState struct {
 // readBackups reads the copies of the cluster's state that gregor tier restore would use.
 func readBackups(ctx context.Context, storage *remote.Storage) (*backupState, error) {
 	all, err := owner.FindBackups(ctx, storage)
-	state, current := &backupState{positions: map[remote.Partition]backup.Position{}}, backup.Current(all)
+	state := &backupState{positions: map[remote.Partition]backup.Position{}}
+	current := backup.Current(all)
 	for _, b := range all {
 		if err := b.Load(ctx); err != nil {
 			return nil, err
@@ -59,9 +60,10 @@ func (p *remotePartition) span() (s span) {
 		if s.end == 0 {
 			s.start = l.Segment.Start
 		}
+		endIsKnown := r != nil && r.described && r.endIsExact()
 		switch {
-		case r == nil || !r.described || r.endUnrecorded && r.compacted:
-			s.end = math.MaxInt64 // unknown
+		case !endIsKnown:
+			s.end = math.MaxInt64 // so that no offsets after it count as missing
 		case s.end == math.MaxInt64:
 			s.end = r.end + 1
 		default:
@@ -77,13 +79,17 @@ func (s span) lacks(at backup.Position) []span {
 	return slices.DeleteFunc(ends, func(missing span) bool { return missing.start >= missing.end })
 }
 
-// checkEnds reports the partitions that lack their first, last or all segments. before was read before the listing, so the
-// listing has its uploads. The log start offsets are read again, because they are stored after a deletion.
-func (b *bucketRun) checkEnds(ctx context.Context, before *backupState, spans map[remote.Partition]span, args []string, found *collector) error {
+// checkEnds reports the partitions that lack their first, last or all segments. before was read before the listing, so
+// the listing has its uploads. The log start offsets are read again, because they are stored after a deletion.
+func (b *bucketRun) checkEnds(
+	ctx context.Context, before *backupState, spans map[remote.Partition]span, args []string, found *collector,
+) error {
 	var suspects []remote.Partition
 	for id, at := range before.positions {
-		s, selected := spans[id]
-		if (selected || len(args) == 0 || slices.Contains(args, id.Topic)) && len(s.lacks(at)) > 0 {
+		s, hasSpan := spans[id]
+		// A partition that has lost all its segments is in no listing, so only args show whether it is selected.
+		isSelected := hasSpan || len(args) == 0 || slices.Contains(args, id.Topic)
+		if isSelected && len(s.lacks(at)) > 0 {
 			suspects = append(suspects, id)
 		}
 	}
@@ -102,13 +108,14 @@ func (b *bucketRun) checkEnds(ctx context.Context, before *backupState, spans ma
 	})
 	for _, id := range suspects {
 		at, exists := after.positions[id]
-		if !exists {
+		if !exists { // the topic has been deleted, or is no longer tiered
 			continue
 		}
-		at.Uploaded = before.positions[id].Uploaded
+		at.Uploaded = before.positions[id].Uploaded // later uploads are not in the listing
 		for _, missing := range spans[id].lacks(at) {
 			found.damage(path.Dir(b.storage.Object(&remote.Segment{Partition: id}))+"/", -1, missing.start,
-				"offsets %d-%d of %v are missing, although the backup shows that they were uploaded; they are lost unless they expired after the last backup",
+				"offsets %d-%d of %v are missing, although the backup shows that they were uploaded; "+
+					"they are lost unless they expired after the last backup",
 				missing.start, missing.end-1, id)
 		}
 	}

@@ -25,12 +25,13 @@ type KeyUse struct {
 	Active     bool   `json:"active"`     // the configuration encrypts new objects with it
 }
 
-// Keys returns the key pairs that are configured or that objects in a bucket need, sorted by ID. It reads each manifest and
-// the start of each backup, and needs no key. It fails if the key of any object stays unknown.
+// Keys returns the key pairs that are configured or that objects in a bucket need, sorted by ID. It reads each manifest
+// and the start of each backup, and needs no key. It fails if the key of any object stays unknown.
 func Keys(ctx context.Context, storage *remote.Storage) ([]KeyUse, error) {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	uses, slots := map[string]KeyUse{}, make(chan struct{}, concurrentKeyReads)
+	uses := map[string]KeyUse{}
+	slots := make(chan struct{}, concurrentKeyReads)
 	active, configured := storage.Fingerprints()
 	for id := range configured {
 		uses[id] = KeyUse{ID: id, Configured: storage.CanDecrypt(id), Active: id == active}
@@ -43,13 +44,16 @@ func Keys(ctx context.Context, storage *remote.Storage) ([]KeyUse, error) {
 			defer func() { <-slots }()
 			id, err := read()
 			if err != nil {
-				stop(fmt.Errorf("cannot tell which key an object needs: %w; repeat the command, or run gregor tier check", err))
+				stop(fmt.Errorf(
+					"cannot tell which key an object needs: %w; repeat the command, or run gregor tier check", err))
 				return
 			}
 			mu.Lock()
 			defer mu.Unlock()
 			use := uses[id]
-			use.ID, use.Segments, use.Backups = id, use.Segments+add.Segments, use.Backups+add.Backups
+			use.ID = id
+			use.Segments += add.Segments
+			use.Backups += add.Backups
 			uses[id] = use
 		})
 	}

@@ -26,6 +26,9 @@ type remoteResult struct {
 	compacted     bool  // some offsets have no record
 }
 
+// endIsExact reports whether compaction cannot have hidden offsets after end.
+func (r *remoteResult) endIsExact() bool { return !r.endUnrecorded || !r.compacted }
+
 // corrupt reports a corrupt or missing object once.
 func (r *remoteResult) corrupt(e *remote.CorruptError) {
 	affected := fmt.Sprintf("offsets %d-%d", e.Start, e.End)
@@ -43,7 +46,8 @@ func (r *remoteResult) corrupt(e *remote.CorruptError) {
 // checkSegment verifies all objects of a segment.
 func (b *bucketRun) checkSegment(ctx context.Context, l remote.Listed, r *remoteResult) error {
 	if !l.Committed() {
-		r.note(l.Objects[0].Key, -1, l.Segment.Start, "incomplete segment of %s, last written at %s: %s is missing; an upload or a deletion is running or was interrupted",
+		r.note(l.Objects[0].Key, -1, l.Segment.Start, "incomplete segment of %s, last written at %s: %s is missing; "+
+			"an upload or a deletion is running or was interrupted",
 			human.Bytes(l.Size), l.Modified.UTC().Format(time.RFC3339), filepath.Base(l.Missing[len(l.Missing)-1]))
 		return nil
 	}
@@ -55,7 +59,9 @@ func (b *bucketRun) checkSegment(ctx context.Context, l remote.Listed, r *remote
 		return err
 	}
 	r.segment = seg
-	r.described, r.end, r.endUnrecorded = true, seg.End, b.storage.Layout() == remote.Local
+	r.described = true
+	r.end = seg.End
+	r.endUnrecorded = b.storage.Layout() == remote.Local
 	for _, key := range l.Missing {
 		r.corrupt(&remote.CorruptError{Object: key, Position: -1, Start: seg.Start, End: seg.End, Err: remote.ErrMissing})
 	}
@@ -64,7 +70,8 @@ func (b *bucketRun) checkSegment(ctx context.Context, l remote.Listed, r *remote
 		return err
 	}
 	if log := l.Objects[0]; log.Key == b.storage.Object(&seg) && log.Size > format.StoredSize {
-		r.damage(log.Key, format.StoredSize, -1, "object has %d bytes, but its manifest says %d", log.Size, format.StoredSize)
+		r.damage(log.Key, format.StoredSize, -1, "object has %d bytes, but its manifest says %d",
+			log.Size, format.StoredSize)
 	}
 	view, err := files.OpenRemote(ctx, b.storage, seg, r.corrupt)
 	if err != nil {
@@ -76,7 +83,12 @@ func (b *bucketRun) checkSegment(ctx context.Context, l remote.Listed, r *remote
 		return err
 	}
 	r.compacted = p.holed || len(p.offsets.gaps) > 0
-	found := p.take(view.Log)
+	r.adopt(view, p.take(view.Log))
+	return nil
+}
+
+// adopt adds the findings about the files of a view as findings about its objects.
+func (r *remoteResult) adopt(view *files.Remote, found []Finding) {
 	if view.Skipped() { // the zeros in place of the unreadable range would be reported again
 		found = nil
 	}
@@ -94,12 +106,12 @@ func (b *bucketRun) checkSegment(ctx context.Context, l remote.Listed, r *remote
 			continue
 		}
 		if filepath.Ext(object) != filepath.Ext(f.File) { // one of several files in the object
-			f.Position, f.Message = -1, filepath.Base(f.File)+": "+f.Message
+			f.Position = -1
+			f.Message = filepath.Base(f.File) + ": " + f.Message
 		}
 		f.File = object
 		r.add(f)
 	}
-	return nil
 }
 
 // checkRemote runs the checks of a local segment that need no neighbors, and compares the batches with the metadata.
@@ -113,10 +125,14 @@ func (p *partition) checkRemote(ctx context.Context, view *files.Remote, seg *re
 			p.kinds[filepath.Base(view.IndexPath(kind))] = files.ProducerSnapshot
 		}
 		if kind == remote.TxnIndex && size > 0 && seg.TxnIndexEmpty {
-			p.damage(view.IndexPath(kind), -1, -1, "the segment's metadata says that this index is empty; read_committed consumers may receive aborted records")
+			p.damage(view.IndexPath(kind), -1, -1, "the segment's metadata says that this index is empty; "+
+				"read_committed consumers may receive aborted records")
 		}
 	}
-	p.logs, p.clean, p.logStart, p.epochs.entries = []int64{seg.Start}, true, seg.Start, seg.Epochs
+	p.logs = []int64{seg.Start}
+	p.clean = true // only closed segments are uploaded, so no crash explains a finding
+	p.logStart = seg.Start
+	p.epochs.entries = seg.Epochs
 	if len(seg.Epochs) > 0 {
 		p.logStart = seg.Epochs[0].StartOffset
 	}
@@ -124,23 +140,28 @@ func (p *partition) checkRemote(ctx context.Context, view *files.Remote, seg *re
 	if err := p.loadProducers(); err != nil {
 		return err
 	}
-	if err := p.walkSegment(ctx, seg.Start, false); err != nil {
+	const active = false
+	if err := p.walkSegment(ctx, seg.Start, active); err != nil {
 		return err
 	}
 	switch w := &p.offsets; {
-	case w.inconsistent || w.lost:
+	case w.inconsistent || w.lost: // the end of the batches is unknown, and the cause is reported
 	case w.expected > seg.End+1:
-		p.damage(view.Log, w.prev.position, w.prev.first, "batch ends at offset %d, but the segment's metadata says that it ends at %d", w.prev.last, seg.End)
+		p.damage(view.Log, w.prev.position, w.prev.first,
+			"batch ends at offset %d, but the segment's metadata says that it ends at %d", w.prev.last, seg.End)
 	case w.expected <= seg.End:
 		w.gap(gap{view.Log, seg.Size, w.expected, seg.End + 1})
 	}
 	if gaps := p.offsets.gaps; len(gaps) > 0 && !p.holed {
-		p.note(view.Log, gaps[0].position, gaps[0].from, "offsets %d-%d have no batch; compaction may have removed them before the topic was tiered", gaps[0].from, gaps[0].to-1)
+		p.note(view.Log, gaps[0].position, gaps[0].from,
+			"offsets %d-%d have no batch; compaction may have removed them before the topic was tiered",
+			gaps[0].from, gaps[0].to-1)
 	}
 	p.reportOutOfOrder()
 	for _, e := range p.epochs.mismatches {
 		if len(seg.Epochs) > 0 {
-			p.damage(e.path, e.position, e.offset, "batch has leader epoch %d, but the segment's metadata says %d", e.got, e.want)
+			p.damage(e.path, e.position, e.offset, "batch has leader epoch %d, but the segment's metadata says %d",
+				e.got, e.want)
 		}
 	}
 	p.producers.pass(p, seg.End+1)

@@ -36,7 +36,8 @@ func (c *checkRun) checkTiered(ctx context.Context, d *dirCheck, all []*dirCheck
 	}
 	byHolder := map[int32][]*partition{}
 	for _, p := range d.partitions {
-		if p.tiered && len(p.logs) > 0 && p.remoteStart() < p.logs[0] && len(holders) > 0 {
+		startsInTier := p.tiered && len(p.logs) > 0 && p.remoteStart() < p.logs[0]
+		if startsInTier && len(holders) > 0 {
 			i := catalog.PartitionFor(p.remote(), len(holders))
 			byHolder[i] = append(byHolder[i], p)
 		}
@@ -44,8 +45,9 @@ func (c *checkRun) checkTiered(ctx context.Context, d *dirCheck, all []*dirCheck
 	for i, partitions := range byHolder {
 		name := topic.Partition{Topic: topic.RemoteLogMetadata, Partition: i}
 		at := slices.IndexFunc(all, func(other *dirCheck) bool {
-			return other.info.meta.ClusterID == d.info.meta.ClusterID && other.info.meta.NodeID == d.info.meta.NodeID &&
-				c.exists(filepath.Join(other.info.dir, name.String()))
+			meta := &other.info.meta
+			isSameNode := meta.ClusterID == d.info.meta.ClusterID && meta.NodeID == d.info.meta.NodeID
+			return isSameNode && c.exists(filepath.Join(other.info.dir, name.String()))
 		})
 		if at < 0 || holders[i] == nil {
 			continue
@@ -54,17 +56,20 @@ func (c *checkRun) checkTiered(ctx context.Context, d *dirCheck, all []*dirCheck
 		if err != nil {
 			return err
 		}
+		if replayed == nil {
+			continue
+		}
+		holder := holders[i]
 		for _, p := range partitions {
-			if replayed == nil {
-				break
-			}
 			view, err := replayed.Partition(p.remote())
 			if err != nil {
 				return err
 			}
 			mp := image.Partition(p.name)
-			inSync := slices.Contains(holders[i].ISR, p.nodeID) || slices.Contains(holders[i].ELR, p.nodeID) || len(holders[i].Replicas) == 1
-			p.checkRemoteRange(view, name, inSync, mp != nil && len(mp.Replicas) == 1)
+			isElectable := slices.Contains(holder.ISR, p.nodeID) || slices.Contains(holder.ELR, p.nodeID)
+			inSync := isElectable || len(holder.Replicas) == 1
+			onlyReplica := mp != nil && len(mp.Replicas) == 1
+			p.checkRemoteRange(view, name, inSync, onlyReplica)
 		}
 	}
 	return nil
@@ -83,9 +88,11 @@ func (p *partition) remoteStart() int64 {
 }
 
 // checkRemoteRange reports the offsets below the first local segment that are in no finished remote segment. That is
-// only a note if this replica of the metadata may be behind, or if another leader may have advanced the log start offset.
+// only a note if this replica of the metadata may be behind, or if another leader may have advanced the log start
+// offset.
 func (p *partition) checkRemoteRange(view *catalog.View, holder topic.Partition, inSync, onlyReplica bool) {
-	start, localStart := p.remoteStart(), p.logs[0]
+	start := p.remoteStart()
+	localStart := p.logs[0]
 	next := start
 	report := func(end int64) {
 		if next >= end {
@@ -93,10 +100,13 @@ func (p *partition) checkRemoteRange(view *catalog.View, holder topic.Partition,
 		}
 		const message = "offsets %d-%d are below the first local segment, but %v lists no remote segment for them"
 		path := p.path(localStart, segment.LogFile)
-		if p.clean && inSync && (next > start || onlyReplica) {
+		catalogIsCurrent := p.clean && inSync
+		mayBeDeleted := next == start && !onlyReplica // a deletion leaves no gap after a remote segment
+		if catalogIsCurrent && !mayBeDeleted {
 			p.damage(path, -1, next, message+"; a segment file or remote log metadata is lost", next, end-1, holder)
 		} else {
-			p.note(path, -1, next, message+"; this broker's copy of that metadata or of the log start offset may be behind", next, end-1, holder)
+			p.note(path, -1, next, message+"; this broker's copy of that metadata or of the log start offset "+
+				"may be behind", next, end-1, holder)
 		}
 	}
 	for s := range view.All() {
@@ -112,7 +122,8 @@ func (p *partition) checkRemoteRange(view *catalog.View, holder topic.Partition,
 // check reports.
 func (c *checkRun) replayCatalog(ctx context.Context, dir string) (*catalog.Catalog, error) {
 	entries, err := c.o.FS.ReadDir(dir)
-	replayed, intact := catalog.NewMemory(), true
+	replayed := catalog.NewMemory()
+	intact := true
 	for _, e := range entries {
 		if kind, base := files.Classify(e.Name()); kind == files.LogFile && intact && err == nil {
 			intact, err = c.replayFile(ctx, filepath.Join(dir, e.Name()), base, replayed)
@@ -124,7 +135,9 @@ func (c *checkRun) replayCatalog(ctx context.Context, dir string) (*catalog.Cata
 	return replayed, err
 }
 
-func (c *checkRun) replayFile(ctx context.Context, path string, base int64, replayed *catalog.Catalog) (intact bool, err error) {
+func (c *checkRun) replayFile(
+	ctx context.Context, path string, base int64, replayed *catalog.Catalog,
+) (intact bool, err error) {
 	scan, err := files.OpenScanner(c.o.FS, path, base)
 	if err != nil {
 		return false, err
