@@ -118,8 +118,8 @@ func Dirs(ctx context.Context, dirs []string, o Options) (*Report, error) {
 	return report, err
 }
 
-// locateAll returns the directories that the arguments stand for, each once. An argument that stands for none is an error,
-// except for an empty disk beside other log directories.
+// locateAll returns the directories that the arguments stand for, each once. An argument that stands for none is an
+// error, except for an empty disk beside other log directories.
 func locateAll(fsys vfs.FS, paths []string) (dirs []string, _ error) {
 	for _, path := range paths {
 		found, err := files.Locate(fsys, filepath.Clean(path))
@@ -127,7 +127,8 @@ func locateAll(fsys vfs.FS, paths []string) (dirs []string, _ error) {
 			return nil, err
 		}
 		entries, _ := fsys.ReadDir(path)
-		if len(found) == 0 && slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return !files.IsSystemDir(e.Name()) }) {
+		isOwnEntry := func(e fs.DirEntry) bool { return !files.IsSystemDir(e.Name()) }
+		if len(found) == 0 && slices.ContainsFunc(entries, isOwnEntry) {
 			return nil, fmt.Errorf("%s: %w", path, files.ErrNoLogDir)
 		}
 		dirs = append(dirs, slices.DeleteFunc(found, func(dir string) bool { return slices.Contains(dirs, dir) })...)
@@ -190,7 +191,8 @@ func (c *checkRun) open(path string) (*dirCheck, error) {
 				return nil, err
 			}
 		} else if e.Name() != remoteIndexDir {
-			d.note(sub, -1, -1, "not a partition directory; gregor ignores it, but Kafka does not start until it is moved away")
+			d.note(sub, -1, -1,
+				"not a partition directory; gregor ignores it, but Kafka does not start until it is moved away")
 		}
 	}
 	return d, nil
@@ -228,11 +230,13 @@ const progressStep = 64 << 20
 func (c *checkRun) count(n int64) {
 	done := c.done.Add(n)
 	before := c.reported.Load()
+	// If several workers pass the step together, only the one that wins the swap reports.
 	if c.o.Progress == nil || done-before < progressStep || !c.reported.CompareAndSwap(before, done) {
 		return
 	}
 	c.progress.Lock()
 	defer c.progress.Unlock()
+	// A file can grow after it was measured, and a partition can be read again, so done can exceed the sum.
 	c.o.Progress(Progress{min(c.done.Load(), c.sum), c.sum, int(c.finished.Load()), time.Since(c.began)})
 }
 

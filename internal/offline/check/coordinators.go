@@ -32,7 +32,8 @@ func (s *segmentCheck) checkCoordinatorPartition(position int64, b record.Batch)
 		id, ok := coordinatorID(s.name.Topic, r.Key)
 		if want := topic.PartitionFor(id, s.coordinatorPartitions); err == nil && ok && want != s.name.Partition {
 			s.misplaced = true
-			s.note(s.path, position, r.Offset, "record for %q belongs to partition %d of %d; the segment comes from another partition, or the topic's partition count has changed",
+			s.note(s.path, position, r.Offset, "record for %q belongs to partition %d of %d; "+
+				"the segment comes from another partition, or the topic's partition count has changed",
 				id, want, s.coordinatorPartitions)
 		}
 		return
@@ -46,11 +47,13 @@ func coordinatorID(topicName string, key []byte) (string, bool) {
 	if len(key) < version+length {
 		return "", false
 	}
-	size, rest := int(binary.BigEndian.Uint16(key[version:])), key[version+length:]
+	size := int(binary.BigEndian.Uint16(key[version:]))
+	rest := key[version+length:]
 	if size > len(rest) {
 		return "", false
 	}
-	id, rest := string(rest[:size]), rest[size:]
+	id := string(rest[:size])
+	rest = rest[size:]
 	if topicName != topic.ShareGroupState {
 		return id, true
 	}

@@ -20,7 +20,8 @@ func (c *checkRun) checkLeftAlone(path string, found *collector) error {
 	}
 	if len(names) > 0 {
 		slices.Sort(names)
-		found.note(path, -1, -1, "partitions that the broker skips and does not serve, because they are not in the cluster metadata: %s",
+		found.note(path, -1, -1,
+			"partitions that the broker skips and does not serve, because they are not in the cluster metadata: %s",
 			nameSome(names))
 	}
 	return nil

@@ -103,7 +103,8 @@ func (s *logDir) readCleanState(c *checkRun, path string, found *collector) erro
 		return nil
 	}
 	if !files.ValidCleanState(data) {
-		found.note(path, -1, -1, "corrupt; gregor ignores the file, which loses no data, and the next startup is slower")
+		found.note(path, -1, -1,
+			"corrupt; gregor ignores the file, which loses no data, and the next startup is slower")
 	}
 	return nil
 }
@@ -111,7 +112,9 @@ func (s *logDir) readCleanState(c *checkRun, path string, found *collector) erro
 // report checks the directory-level files against each other and against the partition directories.
 func (s *logDir) report(d *dirCheck, found *collector) {
 	if !s.clean {
-		found.note(s.dir, -1, -1, "no clean shutdown: %s is missing; a broker is running, or the next startup runs log recovery", checkpoint.CleanShutdown)
+		found.note(s.dir, -1, -1,
+			"no clean shutdown: %s is missing; a broker is running, or the next startup runs log recovery",
+			checkpoint.CleanShutdown)
 	}
 	if !d.logDir {
 		return
@@ -123,7 +126,8 @@ func (s *logDir) report(d *dirCheck, found *collector) {
 		case inactive != "":
 			found.note(p.dir, -1, -1, "%s", inactive)
 		case !ok:
-			found.note(p.dir, -1, -1, "contains segments, but its name is not TOPIC-PARTITION, so the broker does not load it")
+			found.note(p.dir, -1, -1,
+				"contains segments, but its name is not TOPIC-PARTITION, so the broker does not load it")
 		}
 		here[name] = true
 	}
@@ -134,7 +138,8 @@ func (s *logDir) report(d *dirCheck, found *collector) {
 // lists reports whether a partition is in the recovery point or high watermark checkpoint after a clean shutdown. Such
 // a partition must be in both.
 func (s *logDir) lists(p topic.Partition) bool {
-	points, marks := s.offsets[checkpoint.RecoveryPoints], s.offsets[checkpoint.HighWatermarks]
+	points := s.offsets[checkpoint.RecoveryPoints]
+	marks := s.offsets[checkpoint.HighWatermarks]
 	if !s.clean || points == nil || marks == nil {
 		return false
 	}
@@ -155,20 +160,34 @@ func (s *logDir) fillContext(partitions []*partition) {
 		name, inactive, ok := files.ParseDir(p.dir)
 		p.dirContext.inactive = inactive != ""
 		if inactive != "" || !ok {
-			continue
+			continue // the checkpoints and the metadata describe another log of that name
 		}
+		logStart := get(checkpoint.LogStartOffsets, name)
 		p.dirContext = dirContext{
-			leaderEpoch: s.topics.leaderEpoch(name), coordinatorPartitions: s.topics.coordinatorPartitions(name.Topic), nodeID: s.meta.NodeID,
-			recoveryPoint: get(checkpoint.RecoveryPoints, name), highWatermark: get(checkpoint.HighWatermarks, name),
-			logStart: get(checkpoint.LogStartOffsets, name), cleaned: get(checkpoint.CleanerOffsets, name),
-			hasLogDir: s.isDir, clean: s.clean, listed: s.lists(name), kraft: s.kraft, topicID: s.topics.ids[name.Topic], compacted: s.topics.compact[name.Topic],
-			tiered: s.topics.isTiered(name.Topic, get(checkpoint.LogStartOffsets, name)), startup: p.startup,
+			recoveryPoint: get(checkpoint.RecoveryPoints, name),
+			highWatermark: get(checkpoint.HighWatermarks, name),
+			logStart:      logStart,
+			cleaned:       get(checkpoint.CleanerOffsets, name),
+
+			hasLogDir: s.isDir,
+			clean:     s.clean,
+			listed:    s.lists(name),
+			topicID:   s.topics.ids[name.Topic],
+			kraft:     s.kraft,
+			compacted: s.topics.compact[name.Topic],
+			tiered:    s.topics.isTiered(name.Topic, logStart),
+			startup:   p.startup,
+
+			leaderEpoch:           s.topics.leaderEpoch(name),
+			coordinatorPartitions: s.topics.coordinatorPartitions(name.Topic),
+			nodeID:                s.meta.NodeID,
 		}
 		if s.isDir || s.clean {
 			p.startup = s.startup
 		}
 		if image := s.topics.image; image != nil {
-			p.configs, p.assignment = image.TopicConfigs(name.Topic), image.Partition(name)
+			p.configs = image.TopicConfigs(name.Topic)
+			p.assignment = image.Partition(name)
 		}
 		switch {
 		case name.Topic == topic.ClusterMetadata:

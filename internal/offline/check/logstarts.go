@@ -46,13 +46,17 @@ func (s *logDir) correctLogStarts(c *checkRun, found *collector) error {
 	path := filepath.Join(s.dir, checkpoint.LogStartOffsets)
 	listed, readable := s.offsets[checkpoint.LogStartOffsets]
 	for _, p := range slices.SortedFunc(maps.Keys(starts), topic.Partition.Compare) {
-		if readable && starts[p] != listed[p] && (s.clean || starts[p] < listed[p]) { // the checkpoint of a running broker lags
-			found.damage(path, -1, -1, "log start offset of %v is %d, but %d according to %s; gregor corrects it at startup, but Kafka does not",
+		mayLag := !s.clean && listed[p] < starts[p] // the checkpoint of a running broker does
+		if readable && starts[p] != listed[p] && !mayLag {
+			found.damage(path, -1, -1, "log start offset of %v is %d, but %d according to %s; "+
+				"gregor corrects it at startup, but Kafka does not",
 				p, listed[p], starts[p], checkpoint.LogStarts)
 		}
 	}
 	if !readable && s.clean && !c.exists(path) {
-		found.damage(path, -1, -1, "missing; gregor restores it at startup from %s, but Kafka would serve deleted records", checkpoint.LogStarts)
+		found.damage(path, -1, -1,
+			"missing; gregor restores it at startup from %s, but Kafka would serve deleted records",
+			checkpoint.LogStarts)
 	}
 	s.offsets[checkpoint.LogStartOffsets] = starts
 	return nil

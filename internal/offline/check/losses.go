@@ -27,7 +27,8 @@ func (p *partition) loadLosses() error {
 		{checkpoint.Losses, func(path string) error {
 			t, err := checkpoint.ReadLossTable(p.fs, path)
 			if len(t.Lost) > 0 {
-				p.txns.lost, p.producers.lost = true, true
+				p.txns.lost = true
+				p.producers.lost = true
 			}
 			return err
 		}},
@@ -74,10 +75,12 @@ func (p *partition) reportLostMarkers() {
 		switch {
 		case t.EndOffset <= start:
 		case t.Outcome == checkpoint.Undecided:
-			p.damage(path, -1, t.FirstOffset, "known data loss: the transaction of producer %d, offsets %d-%d, is undecided because its marker is lost; commit or abort it with gregor topics decide",
+			p.damage(path, -1, t.FirstOffset, "known data loss: the transaction of producer %d, offsets %d-%d, "+
+				"is undecided because its marker is lost; commit or abort it with gregor topics decide",
 				t.ProducerID, t.FirstOffset, t.EndOffset-1)
 		default:
-			p.note(path, -1, t.FirstOffset, "the marker for the transaction of producer %d, offsets %d-%d, is lost; it counts as %v",
+			p.note(path, -1, t.FirstOffset,
+				"the marker for the transaction of producer %d, offsets %d-%d, is lost; it counts as %v",
 				t.ProducerID, t.FirstOffset, t.EndOffset-1, t.Outcome)
 		}
 	}

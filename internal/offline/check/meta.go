@@ -32,9 +32,12 @@ func (s *logDir) readMeta(c *checkRun, path string, found *collector) error {
 	case len(data) == 0 || data[len(data)-1] != '\n':
 		found.damage(path, int64(len(data)), -1, "truncated: the last line does not end with a newline")
 	case m.NodeID == checkpoint.NoNode:
-		found.damage(path, -1, -1, "neither broker.id nor node.id is present, although every broker writes one; the file is truncated or corrupt")
+		found.damage(path, -1, -1, "neither broker.id nor node.id is present, although every broker writes one; "+
+			"the file is truncated or corrupt")
 	case m.ClusterID != "" && !kafkaID(m.ClusterID):
-		found.note(path, -1, -1, "cluster.id %s is not in the format that Kafka generates; it is corrupt unless it was chosen manually", m.ClusterID)
+		found.note(path, -1, -1,
+			"cluster.id %s is not in the format that Kafka generates; it is corrupt unless it was chosen manually",
+			m.ClusterID)
 	}
 	for property, err := range properties.Parse(data) {
 		if err == nil && !slices.Contains(metaKeys, property.Key) {
@@ -42,7 +45,9 @@ func (s *logDir) readMeta(c *checkRun, path string, found *collector) error {
 		}
 	}
 	s.zooKeeper = m.Version == 0 && m.NodeID != checkpoint.NoNode
-	s.isDir, s.meta, s.kraft = true, m, !m.DirectoryID.IsZero()
+	s.isDir = true
+	s.meta = m
+	s.kraft = !m.DirectoryID.IsZero()
 	return nil
 }
 
@@ -63,9 +68,11 @@ func (s *logDir) reportMeta(found *collector, partitions []*partition) {
 	path := filepath.Join(s.dir, checkpoint.MetaPropertyFile)
 	modern := slices.ContainsFunc(partitions, func(p *partition) bool { return p.exists(checkpoint.LeaderEpochs) })
 	if modern && (s.clean || s.topics.ids != nil) {
-		found.damage(path, -1, -1, "missing, so the directory's cluster and broker are unknown; restore the file from a backup")
+		found.damage(path, -1, -1,
+			"missing, so the directory's cluster and broker are unknown; restore the file from a backup")
 	} else {
-		found.note(path, -1, -1, "missing; this is normal for a partial copy of a directory, and for Kafka 0.8 with a configured broker.id")
+		found.note(path, -1, -1,
+			"missing; this is normal for a partial copy of a directory, and for Kafka 0.8 with a configured broker.id")
 	}
 }
 

@@ -41,8 +41,8 @@ var ownFileChecks = map[string]func(ownFile){
 	checkpoint.TxnSummaries: ownFile.checkTxnSummaries, // a safeguard
 
 	// These are checked together with the logs and checkpoints that they describe.
-	checkpoint.CopyMarker: nil, checkpoint.Journal: nil, checkpoint.LeftAlone: nil, checkpoint.LogStarts: nil, checkpoint.Losses: nil,
-	checkpoint.TransactionsFile: nil, checkpoint.Truncations: nil,
+	checkpoint.CopyMarker: nil, checkpoint.Journal: nil, checkpoint.LeftAlone: nil, checkpoint.LogStarts: nil,
+	checkpoint.Losses: nil, checkpoint.TransactionsFile: nil, checkpoint.Truncations: nil,
 
 	// These may have any contents.
 	checkpoint.AsideFiles: nil, checkpoint.TookOver: nil,
@@ -102,7 +102,8 @@ func (f ownFile) checkTierUsed() {
 func (f ownFile) checkSighting() {
 	var seen struct{ Address string }
 	if err := json.Unmarshal(f.data, &seen); err != nil {
-		f.damage("corrupt: %v; this controller does not form a new cluster, and removes the file once it has followed a leader", err)
+		f.damage("corrupt: %v; this controller does not form a new cluster, "+
+			"and removes the file once it has followed a leader", err)
 		return
 	}
 	f.note("the metadata of the controller at %.300q keeps this one from leading; see docs/recovery.md", seen.Address)
@@ -113,7 +114,8 @@ func (f ownFile) checkApplied() {
 	case err != nil:
 		f.note("corrupt: %v; the next startup replaces the file, and cannot use it to detect restored metadata", err)
 	case a.Rollback.Pending():
-		f.note("the cluster's metadata has gone back since this directory was used; see \"Restored metadata\" in docs/recovery.md")
+		f.note("the cluster's metadata has gone back since this directory was used; " +
+			"see \"Restored metadata\" in docs/recovery.md")
 	}
 }
 

@@ -121,7 +121,8 @@ func (p *partition) list() error {
 		case kind == files.KRaftSnapshot:
 			p.snapshotTimes[base] = unknown
 		case filepath.Ext(e.Name()) == filepath.Ext(checkpoint.AsideFiles):
-			p.note(filepath.Join(p.dir, e.Name()), -1, -1, "bytes that were set aside; no broker reads or deletes the file")
+			p.note(filepath.Join(p.dir, e.Name()), -1, -1,
+				"bytes that were set aside; no broker reads or deletes the file")
 		case kind == files.OwnFile:
 			checkOwnFile(p.fs, filepath.Join(p.dir, e.Name()), p.collector)
 		case kind == files.Leftover:
@@ -131,7 +132,8 @@ func (p *partition) list() error {
 	}
 	slices.Sort(p.logs)
 	if _, ok := p.kinds[checkpoint.CopyMarker]; ok {
-		p.note(filepath.Join(p.dir, checkpoint.CopyMarker), -1, -1, "a move of the partition to this log directory was interrupted; gregor completes it after the next startup")
+		p.note(filepath.Join(p.dir, checkpoint.CopyMarker), -1, -1,
+			"a move of the partition to this log directory was interrupted; gregor completes it after the next startup")
 	}
 	for suffix, count := range left {
 		p.note(p.dir, -1, -1, "%d files end in %s: %s", count, suffix, files.LeftoverReason(suffix))
@@ -144,8 +146,10 @@ func (p *partition) check(ctx context.Context) error {
 	if err := p.list(); err != nil {
 		return err
 	}
-	p.compacted = p.dirContext.compacted || p.cleaned != unknown || p.name.Topic == topic.ConsumerOffsets ||
-		p.name.Topic == topic.TransactionState
+	// Without a metadata log, only the cleaner's checkpoint and the topic's name show that gaps are normal.
+	hasBeenCleaned := p.cleaned != unknown
+	isAlwaysCompacted := p.name.Topic == topic.ConsumerOffsets || p.name.Topic == topic.TransactionState
+	p.compacted = p.dirContext.compacted || hasBeenCleaned || isAlwaysCompacted
 	if err := p.loadEpochs(); err != nil {
 		return err
 	}
@@ -158,7 +162,8 @@ func (p *partition) check(ctx context.Context) error {
 		}
 	}
 	if p.padded > 0 {
-		p.note(p.dir, -1, -1, "%d index files end in zeros: they keep their preallocated size after an unclean shutdown, and always in the metadata log of Kafka 4", p.padded)
+		p.note(p.dir, -1, -1, "%d index files end in zeros: they keep their preallocated size after an unclean "+
+			"shutdown, and always in the metadata log of Kafka 4", p.padded)
 	}
 	survey, err := p.survey(ctx)
 	if err != nil {
@@ -188,11 +193,14 @@ func (p *partition) appeared(path string) bool {
 func (p *partition) noteOrphans(s *recovery.Survey) {
 	for name, kind := range p.kinds {
 		_, base := files.Classify(name)
-		isIndex := kind == files.OffsetIndexFile || kind == files.TimeIndexFile || kind == files.TxnIndexFile
-		if isIndex && !slices.Contains(p.logs, base) && !slices.Contains(s.MissingFiles, base) {
+		if isIndex(kind) && !slices.Contains(p.logs, base) && !slices.Contains(s.MissingFiles, base) {
 			p.note(filepath.Join(p.dir, name), -1, base, "index of no segment of the log; the next startup removes it")
 		}
 	}
+}
+
+func isIndex(kind files.Kind) bool {
+	return kind == files.OffsetIndexFile || kind == files.TimeIndexFile || kind == files.TxnIndexFile
 }
 
 // end returns the log end offset.
@@ -207,7 +215,8 @@ func (p *partition) end() int64 {
 // advances both together, so they must agree after a clean shutdown. reportEarly covers the opposite case. A tiered log
 // keeps the epochs of its remote records; see checkTiered.
 func (p *partition) checkStart() {
-	if !p.clean || p.tiered || len(p.epochs.entries) == 0 || len(p.logs) == 0 {
+	mustAgree := p.clean && !p.tiered
+	if !mustAgree || len(p.epochs.entries) == 0 || len(p.logs) == 0 {
 		return
 	}
 	if first := p.epochs.entries[0].StartOffset; first < p.logStart && p.logStart <= p.end() {
@@ -260,16 +269,8 @@ func (p *partition) checkIdentity() error {
 	path := filepath.Join(p.dir, checkpoint.PartitionMetadataFile)
 	m, err := checkpoint.ReadPartitionMetadata(p.fs, path)
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && p.kraft && p.name.Topic == topic.ClusterMetadata: // its topic ID is a constant
-		p.note(path, -1, -1, "missing, as after a startup on a full disk; the next startup or shutdown with free space writes it")
-		return nil
-	case errors.Is(err, fs.ErrNotExist) && p.kraft && p.crashed() && p.offsets.prev.path == "":
-		p.note(path, -1, -1, "missing, as after a crash before the partition's first batch; the next startup writes it")
-		return nil
 	case errors.Is(err, fs.ErrNotExist):
-		if p.kraft {
-			p.damage(path, -1, -1, "missing; a KRaft broker may treat a partition without a topic ID as a stray")
-		}
+		p.reportMissingIdentity(path)
 		return nil
 	case errors.Is(err, checkpoint.ErrCorrupt):
 		p.damage(path, -1, -1, "%s", reason(err))
@@ -278,12 +279,29 @@ func (p *partition) checkIdentity() error {
 		return err
 	}
 	if !p.topicID.IsZero() && m.TopicID != p.topicID {
-		p.damage(path, -1, -1, "topic ID is %v, but the metadata log has %v for topic %s; the file is corrupt, or the directory belongs to an earlier topic of that name", m.TopicID, p.topicID, p.name.Topic)
+		p.damage(path, -1, -1, "topic ID is %v, but the metadata log has %v for topic %s; "+
+			"the file is corrupt, or the directory belongs to an earlier topic of that name",
+			m.TopicID, p.topicID, p.name.Topic)
 	}
 	if m.Version != 0 {
 		p.damage(path, -1, -1, "unsupported version %d, want 0", m.Version)
 	}
 	return nil
+}
+
+// reportMissingIdentity reports that partition.metadata does not exist.
+func (p *partition) reportMissingIdentity(path string) {
+	hasBatch := p.offsets.prev.path != ""
+	switch {
+	case !p.kraft: // old brokers have no topic IDs
+	case p.name.Topic == topic.ClusterMetadata: // its topic ID is a constant
+		p.note(path, -1, -1,
+			"missing, as after a startup on a full disk; the next startup or shutdown with free space writes it")
+	case p.crashed() && !hasBatch:
+		p.note(path, -1, -1, "missing, as after a crash before the partition's first batch; the next startup writes it")
+	default:
+		p.damage(path, -1, -1, "missing; a KRaft broker may treat a partition without a topic ID as a stray")
+	}
 }
 
 // reason returns the text of a checkpoint error without the path.

@@ -21,7 +21,9 @@ func (c *checkRun) checkStable(ctx context.Context, p *partition) error {
 		err = p.check(ctx)
 	}
 	for range attemptsMax - 1 {
-		if err == nil && !p.damaged() && !p.torn || err != nil && !errors.Is(err, fs.ErrNotExist) {
+		isIntact := err == nil && !p.damaged() && !p.torn
+		hasFailed := err != nil && !errors.Is(err, fs.ErrNotExist) // a broker may have deleted a listed file
+		if isIntact || hasFailed {
 			return err
 		}
 		is, listErr := c.stableFiles(ctx, p.dir, was)
@@ -30,7 +32,7 @@ func (c *checkRun) checkStable(ctx context.Context, p *partition) error {
 			return nil
 		}
 		if listErr != nil || maps.Equal(was, is) {
-			return errors.Join(err, listErr)
+			return errors.Join(err, listErr) // with the same files, another attempt would find the same
 		}
 		again := p.again()
 		err = again.check(ctx)
@@ -47,7 +49,9 @@ const recentChange = 10 * time.Second
 
 // stableFiles lists a directory once it differs from was or no broker appears to be changing it. It waits because a
 // broker may block on the disk between two related files. The total wait of a check is limited by Options.Wait.
-func (c *checkRun) stableFiles(ctx context.Context, dir string, was map[string]fileState) (map[string]fileState, error) {
+func (c *checkRun) stableFiles(
+	ctx context.Context, dir string, was map[string]fileState,
+) (map[string]fileState, error) {
 	for {
 		is, err := c.listing(dir)
 		if err != nil || !maps.Equal(was, is) || c.waited.Load() >= int64(c.o.Wait) {
@@ -99,7 +103,10 @@ func (c *checkRun) listing(dir string) (map[string]fileState, error) {
 // again returns a new, unchecked partition for the same directory.
 func (p *partition) again() *partition {
 	q := newPartition(p.fs, p.dir, &collector{})
-	q.dirContext, q.shallow, q.read, q.records = p.dirContext, p.shallow, p.read, p.records
+	q.dirContext = p.dirContext
+	q.shallow = p.shallow
+	q.read = p.read
+	q.records = p.records
 	return q
 }
 
@@ -112,7 +119,9 @@ func (c *collector) damaged() bool {
 func (c *collector) reset() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.findings, c.dropped, c.droppedDamage = nil, 0, false
+	c.findings = nil
+	c.dropped = 0
+	c.droppedDamage = false
 }
 
 // keep takes the notes of a later attempt, and keeps only the corruption that both attempts found.

@@ -53,7 +53,8 @@ func (p *partition) checkKRaftSnapshot(ctx context.Context, path string) (err er
 	defer func() { err = errors.Join(err, scan.Close()) }()
 	s := &segmentCheck{partition: p, path: path, size: scan.Size()}
 	var first, last record.ControlType = noControl, noControl
-	count, end := 0, int64(0)
+	count := 0
+	var end int64
 	_, nameEpoch, named := checkpoint.ParseSnapshotName(filepath.Base(path))
 	for {
 		if err := ctx.Err(); err != nil {
@@ -72,7 +73,8 @@ func (p *partition) checkKRaftSnapshot(ctx context.Context, path string) (err er
 			continue
 		}
 		if sp.Batch.BaseOffset() != end {
-			p.damage(path, sp.Position, sp.Batch.BaseOffset(), "corrupt snapshot: batch does not start at the expected offset %d", end)
+			p.damage(path, sp.Position, sp.Batch.BaseOffset(),
+				"corrupt snapshot: batch does not start at the expected offset %d", end)
 		}
 		in, err := s.inspect(sp.Batch, nil)
 		if err != nil {
@@ -83,10 +85,12 @@ func (p *partition) checkKRaftSnapshot(ctx context.Context, path string) (err er
 			p.checkHeader(path, sp.Batch)
 		}
 		if named && sp.Batch.LeaderEpoch() != nameEpoch {
-			p.damage(path, sp.Position, sp.Batch.BaseOffset(), "batch has leader epoch %d, but the snapshot's file name says %d", sp.Batch.LeaderEpoch(), nameEpoch)
+			p.damage(path, sp.Position, sp.Batch.BaseOffset(),
+				"batch has leader epoch %d, but the snapshot's file name says %d", sp.Batch.LeaderEpoch(), nameEpoch)
 		}
 		count++
-		last, end = in.control, in.last+1
+		last = in.control
+		end = in.last + 1
 	}
 	if first != record.ControlSnapshotHeader || last != record.ControlSnapshotFooter {
 		p.damage(path, -1, -1, "snapshot is truncated or corrupt: its header or footer record is missing")
@@ -110,7 +114,9 @@ func (p *partition) checkHeader(path string, b record.Batch) {
 	for r, err := range b.Records() {
 		header := metadata.NewSnapshotHeaderRecord()
 		if err == nil && metadata.DecodeControl(r.Value, header) == nil && header.LastContainedLogTimestamp != want {
-			p.damage(path, -1, end, "snapshot does not match the log: its last timestamp is %d, but the log's batch at that offset has %d", header.LastContainedLogTimestamp, want)
+			p.damage(path, -1, end,
+				"snapshot does not match the log: its last timestamp is %d, but the log's batch at that offset has %d",
+				header.LastContainedLogTimestamp, want)
 		}
 		return
 	}
@@ -152,15 +158,24 @@ func (p *partition) checkQuorumState(path string) error {
 		p.damage(path, -1, -1, "corrupt JSON: %v", err)
 		return nil
 	}
-	if state.LeaderID == nil || state.LeaderEpoch == nil || state.VotedID == nil || state.Version == nil {
+	hasLeader := state.LeaderID != nil && state.LeaderEpoch != nil
+	if !hasLeader || state.VotedID == nil || state.Version == nil {
 		p.damage(path, -1, -1, "corrupt: leaderId, leaderEpoch, votedId or data_version is missing")
-	} else if *state.Version < 0 || *state.Version > 1 || *state.LeaderEpoch < 0 {
-		p.damage(path, -1, -1, "data_version %d or leaderEpoch %d is invalid", *state.Version, *state.LeaderEpoch)
-	} else if last := p.epochs.prev.got; *state.LeaderEpoch < last {
-		p.damage(path, -1, -1, "stale: leaderEpoch is %d, but the log has batches with epoch %d", *state.LeaderEpoch, last)
-	} else if *state.LeaderEpoch > last && *state.LeaderID >= 0 && *state.LeaderID == p.nodeID {
-		p.note(path, -1, -1, "node %d is leader in epoch %d, but the log ends with epoch %d; the node crashed right after its election, or the log is truncated",
-			*state.LeaderID, *state.LeaderEpoch, last)
+		return nil
+	}
+	epoch := *state.LeaderEpoch
+	last := p.epochs.prev.got
+	knowsVersion := *state.Version == 0 || *state.Version == 1
+	isLeader := *state.LeaderID >= 0 && *state.LeaderID == p.nodeID
+	switch {
+	case !knowsVersion || epoch < 0:
+		p.damage(path, -1, -1, "data_version %d or leaderEpoch %d is invalid", *state.Version, epoch)
+	case epoch < last: // a node stores an epoch before it appends a batch of it
+		p.damage(path, -1, -1, "stale: leaderEpoch is %d, but the log has batches with epoch %d", epoch, last)
+	case epoch > last && isLeader: // a new leader appends a batch at once
+		p.note(path, -1, -1, "node %d is leader in epoch %d, but the log ends with epoch %d; "+
+			"the node crashed right after its election, or the log is truncated",
+			*state.LeaderID, epoch, last)
 	}
 	return nil
 }

@@ -32,7 +32,9 @@ func (c *checkRun) readTopics(ctx context.Context, dir string, t *topics) error 
 	if err != nil {
 		return err
 	}
-	t.ids, t.compact, t.tiered = map[string]uuid.UUID{}, map[string]bool{}, map[string]bool{}
+	t.ids = map[string]uuid.UUID{}
+	t.compact = map[string]bool{}
+	t.tiered = map[string]bool{}
 	names := map[uuid.UUID]string{}
 	b := imageBuilder{image: metadata.NewImage("")}
 	for _, want := range []files.Kind{files.KRaftSnapshot, files.LogFile} {
@@ -44,7 +46,8 @@ func (c *checkRun) readTopics(ctx context.Context, dir string, t *topics) error 
 			if kind == files.KRaftSnapshot {
 				b.begin(base)
 			}
-			err := c.eachBatch(ctx, filepath.Join(dir, e.Name()), func(batch record.Batch, records []metadata.Record) {
+			path := filepath.Join(dir, e.Name())
+			err := c.eachBatch(ctx, path, func(batch record.Batch, records []metadata.Record) {
 				for _, r := range records {
 					t.apply(r, names)
 				}
@@ -62,15 +65,19 @@ func (c *checkRun) readTopics(ctx context.Context, dir string, t *topics) error 
 func (t *topics) apply(r metadata.Record, names map[uuid.UUID]string) {
 	switch r := r.(type) {
 	case *metadata.TopicRecord:
-		t.ids[r.Name], names[r.TopicID] = r.TopicID, r.Name
+		t.ids[r.Name] = r.TopicID
+		names[r.TopicID] = r.Name
 	case *metadata.RemoveTopicRecord:
 		delete(t.ids, names[r.TopicID])
 		delete(t.tiered, names[r.TopicID])
 	case *metadata.ConfigRecord:
-		if r.ResourceType == topicResource && r.Name == "remote.storage.enable" {
+		if r.ResourceType != topicResource {
+			return
+		}
+		if r.Name == "remote.storage.enable" {
 			t.tiered[r.ResourceName] = r.Value != nil && strings.EqualFold(strings.TrimSpace(*r.Value), "true")
 		}
-		if r.ResourceType == topicResource && r.Name == "cleanup.policy" && r.Value != nil && strings.Contains(*r.Value, "compact") {
+		if r.Name == "cleanup.policy" && r.Value != nil && strings.Contains(*r.Value, "compact") {
 			t.compact[r.ResourceName] = true // never cleared, because a log that was once compacted keeps its gaps
 		}
 	}
@@ -105,17 +112,20 @@ func (b *imageBuilder) begin(end int64) {
 
 func (b *imageBuilder) add(kind files.Kind, batch record.Batch, records []metadata.Record) {
 	switch {
-	case b.broken || kind == files.KRaftSnapshot && b.from == 0: // the log repeats the records of a bootstrap snapshot
+	case b.broken:
 		return
-	case kind == files.LogFile && batch.NextOffset() <= b.from:
+	case kind == files.KRaftSnapshot && b.from == 0: // the log repeats the records of a bootstrap snapshot
 		return
-	case kind == files.LogFile && batch.BaseOffset() != b.next:
+	case kind == files.LogFile && batch.NextOffset() <= b.from: // the snapshot has these records
+		return
+	case kind == files.LogFile && batch.BaseOffset() != b.next: // later records depend on the missing ones
 		b.broken = true
 		return
 	}
 	offset := b.from - 1
 	if kind == files.LogFile {
-		b.next, offset = batch.NextOffset(), batch.LastOffset()
+		b.next = batch.NextOffset()
+		offset = batch.LastOffset()
 	}
 	ready, err := b.transactions.Next(records)
 	if err == nil {
@@ -132,7 +142,9 @@ func (b *imageBuilder) end() *metadata.Image {
 }
 
 // eachBatch calls visit for each valid batch of a file, with its metadata records. A control batch has none.
-func (c *checkRun) eachBatch(ctx context.Context, path string, visit func(record.Batch, []metadata.Record)) (err error) {
+func (c *checkRun) eachBatch(
+	ctx context.Context, path string, visit func(record.Batch, []metadata.Record),
+) (err error) {
 	scan, err := files.OpenScanner(c.o.FS, path, 0)
 	if errors.Is(err, fs.ErrNotExist) { // a newer snapshot has replaced it
 		return nil

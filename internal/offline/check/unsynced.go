@@ -16,7 +16,8 @@ import (
 func (p *partition) damage(file string, position, offset int64, format string, args ...any) {
 	switch {
 	case p.isUnsynced(file):
-		p.note(file, position, offset, "%s (the file was not synced, and recovery replaces it)", fmt.Sprintf(format, args...))
+		p.note(file, position, offset, "%s (the file was not synced, and recovery replaces it)",
+			fmt.Sprintf(format, args...))
 	case p.awaitsRemoval():
 		p.note(file, position, offset, "%s (the broker removes this directory)", fmt.Sprintf(format, args...))
 	default:
@@ -44,10 +45,12 @@ func (p *partition) isUnsynced(file string) bool {
 		return false
 	}
 	kind, offset := files.Classify(file)
-	if kind != files.ProducerSnapshot && kind != files.OffsetIndexFile && kind != files.TimeIndexFile && kind != files.TxnIndexFile {
+	if kind != files.ProducerSnapshot && !isIndex(kind) {
 		return false
 	}
 	next, _ := slices.BinarySearch(p.logs, offset+1)
 	_, atBase := slices.BinarySearch(p.logs, offset)
-	return offset >= p.recoveryPoint || atBase && (next == len(p.logs) || p.logs[next] > p.recoveryPoint)
+	// Recovery replays the whole segment that contains the recovery point.
+	reachesRecoveryPoint := atBase && (next == len(p.logs) || p.logs[next] > p.recoveryPoint)
+	return offset >= p.recoveryPoint || reachesRecoveryPoint
 }
