@@ -9,7 +9,7 @@
 // # Publish a release
 //
 //  1. Read Kafka's latest fixes, as internal/testkit/archtest/kafka-fixes.md describes.
-//  2. Complete CHANGELOG.md and Upgrading (docs/upgrading.md), and commit.
+//  2. Complete CHANGELOG.md, with the steps for the upgrade and the downgrade, and commit.
 //  3. Run `LONG=1 conformance/run packages publishing` as root. It installs the artifacts, also from local registries,
 //     and compares two builds.
 //  4. Push a tag such as v1.2.3, or v1.3.0-rc.1 for a prerelease.

@@ -12,7 +12,6 @@ var (
 	delimiterRow = regexp.MustCompile(`^(\| *:?-+:? *)+\|$`)
 	hexWord      = regexp.MustCompile(`\b[0-9a-f]{7,40}\b`)
 	indentedLine = regexp.MustCompile(`(?m)^\t.*`) // a code block of a Go comment
-	upgradeLink  = regexp.MustCompile(`upgrading\.md#[\w-]+\)`)
 )
 
 // proseLines returns the lines of a page without their indentation. The lines of fenced code blocks are empty.
@@ -90,10 +89,8 @@ func TestTablesAreComplete(t *testing.T) {
 }
 
 // commitHashes returns the words of a line that look like commit hashes. A word of only digits or only letters is
-// usually a number or English, so it counts only after the word "commit". A link may lead to a section of the
-// upgrade notes whose heading names a commit.
+// usually a number or English, so it counts only after the word "commit".
 func commitHashes(line string) []string {
-	line = upgradeLink.ReplaceAllString(line, "")
 	var hashes []string
 	for _, at := range hexWord.FindAllStringIndex(line, -1) {
 		word, before := line[at[0]:at[1]], strings.ToLower(strings.TrimRight(line[:at[0]], " `"))
@@ -106,13 +103,13 @@ func commitHashes(line string) []string {
 }
 
 func TestCommitHashes(t *testing.T) {
-	got := commitHashes("Commit `1234567` and 12ab34cd defaced 2147483647 bytes, ed25519x and 0x12ab34cd [abc1234](upgrading.md#from-def5678).")
-	if want := []string{"1234567", "12ab34cd", "abc1234"}; !slices.Equal(got, want) {
+	got := commitHashes("Commit `1234567` and 12ab34cd defaced 2147483647 bytes, ed25519x and 0x12ab34cd.")
+	if want := []string{"1234567", "12ab34cd"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
-// The documentation describes the present, so only the changelog and the upgrade notes cite commits. Code blocks are not
+// The documentation describes the present, so only the table of releases cites commits. Code blocks are not
 // checked, because their examples contain other hexadecimal IDs.
 func TestPagesCiteNoCommits(t *testing.T) {
 	pages := repositoryFiles(t, ".md")
@@ -120,12 +117,12 @@ func TestPagesCiteNoCommits(t *testing.T) {
 		pages[name] = indentedLine.ReplaceAllString(comment, "")
 	}
 	for name, page := range pages {
-		if name == "CHANGELOG.md" || name == "docs/upgrading.md" {
+		if name == "docs/upgrading.md" {
 			continue
 		}
 		for i, line := range proseLines(page) {
 			for _, hash := range commitHashes(line) {
-				t.Errorf("%s:%d cites the commit %s; describe the present, or move the text to docs/upgrading.md", name, i+1, hash)
+				t.Errorf("%s:%d cites the commit %s; describe the present instead", name, i+1, hash)
 			}
 		}
 	}
