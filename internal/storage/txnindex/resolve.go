@@ -2,11 +2,13 @@ package txnindex
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // An Input is everything that is known about the transactions of one segment. Every field is optional: an omitted
@@ -82,23 +84,73 @@ type Result struct {
 func Resolve(in Input) Result {
 	valid := validEntries(in.Stored, in.Base)
 	r := Result{Aborted: mergeEntries(in.Aborts, valid), Open: slices.Clone(in.Open), Recorded: in.Recorded}
-	complete := in.IndexComplete && !in.Recorded.corrupt && len(valid) == len(in.Stored) && listsAll(valid, in.Aborts)
+	complete := in.absenceShowsCommit(valid)
 	for _, t := range in.Unresolved {
 		e := sources{
-			batches: t.Outcome, open: t.OpenAtLogEnd, compacted: t.MarkerCompacted,
+			batches:       t.Outcome,
+			open:          t.OpenAtLogEnd,
+			compacted:     t.MarkerCompacted,
 			indexed:       t.IndexedLater || slices.ContainsFunc(r.Aborted, t.abortedBy),
 			indexComplete: complete && !t.AbortNotIndexed && !t.BytesMissing,
 		}
 		e.record, e.recorded = t.FindIn(in.Recorded.list)
 		d := e.decide()
-		if d == open || d == aborted && e.indexed && t.MarkerOffset >= in.End {
-			continue // it continues after this segment
+		abortedInLaterSegment := d == aborted && e.indexed && t.MarkerOffset >= in.End
+		if d == open || abortedInLaterSegment {
+			continue // it stays in r.Open, so that readers follow it into the later segments
 		}
 		r.Open = slices.DeleteFunc(r.Open, func(o segment.OpenTxn) bool { return o == t.AsOpen() })
 		r.Ended = append(r.Ended, t.AsOpen())
-		r.record(Undecided{t.ProducerID, t.First.Offset, t.LostEnd}, d, e)
+		u := Undecided{ProducerID: t.ProducerID, FirstOffset: t.First.Offset, EndOffset: t.LostEnd}
+		r.record(u, d, e)
+		if invariant.Enabled() {
+			invariant.Assert(r.checkWithheld(u, d, e))
+		}
+	}
+	if invariant.Enabled() {
+		invariant.Assert(r.checkKeepsAborts(in.Aborts))
 	}
 	return r
+}
+
+// absenceShowsCommit reports whether a transaction that the index does not list was committed. valid are the stored
+// entries that the batches do not contradict.
+func (in *Input) absenceShowsCommit(valid []StoredEntry) bool {
+	switch {
+	case !in.IndexComplete:
+		return false
+	case in.Recorded.corrupt: // the transaction may have been recorded, and the index rebuilt without it
+		return false
+	case len(valid) != len(in.Stored): // a wrong entry may be what is left of the transaction's own
+		return false
+	}
+	return listsAll(valid, in.Aborts) // an index that lacks one abort may lack others
+}
+
+// checkWithheld checks that readers cannot take an aborted or undecided transaction for committed. They do that with
+// every transaction that neither an index nor gregor-transactions lists.
+func (r *Result) checkWithheld(u Undecided, d decision, e sources) error {
+	if d == committed || e.indexed {
+		return nil
+	}
+	want := checkpoint.Undecided
+	if d == aborted {
+		want = checkpoint.Abort
+	}
+	if got, listed := r.Recorded.find(u); !listed || got != want {
+		return fmt.Errorf("transaction %+v is not recorded as %v", u, want)
+	}
+	return nil
+}
+
+// checkKeepsAborts checks that no stored entry has displaced a readable ABORT marker.
+func (r *Result) checkKeepsAborts(aborts []segment.AbortedTxn) error {
+	for _, a := range aborts {
+		if _, found := searchMarker(r.Aborted, a.LastOffset); !found {
+			return fmt.Errorf("resolved index has no entry for the aborted transaction %+v", a)
+		}
+	}
+	return nil
 }
 
 // abortedBy reports whether an index entry covers the transaction.
@@ -130,16 +182,23 @@ const (
 // decide ranks the sources: the log itself comes first, then a recorded outcome, and last the absence of an index
 // entry. Absence does not count for a recorded transaction, because the index may have been rebuilt since.
 func (e sources) decide() decision {
+	// The batches after a recorded transaction belong to another one, so they do not continue it.
+	continued := e.batches == producer.Ongoing && !e.recorded
+	awaitsMarker := e.batches == producer.Pending && e.open
 	switch {
-	case e.batches == producer.Ongoing && !e.recorded, e.batches == producer.Pending && e.open:
+	case continued, awaitsMarker:
 		return open
 	case e.batches == producer.Aborted, e.indexed:
 		return aborted
-	case e.batches == producer.Committed, e.recorded && e.record == checkpoint.Commit:
+	case e.batches == producer.Committed:
+		return committed
+	case e.recorded && e.record == checkpoint.Commit:
 		return committed
 	case e.recorded && e.record == checkpoint.Abort:
 		return aborted
-	case !e.recorded && (e.indexComplete || e.compacted):
+	case e.recorded:
+		return undecided
+	case e.indexComplete, e.compacted:
 		return committed
 	}
 	return undecided
@@ -148,14 +207,21 @@ func (e sources) decide() decision {
 // record updates r.Recorded so that it lists the transaction only if no marker or index entry shows its outcome.
 func (r *Result) record(u Undecided, d decision, e sources) {
 	outcome, listed := r.Recorded.find(u)
+	listedAborted := listed && outcome == checkpoint.Abort
+	listedUndecided := listed && outcome == checkpoint.Undecided
+	shownByLog := e.indexed || e.batches == producer.Committed
 	switch {
-	case e.indexed, e.batches == producer.Committed:
+	case shownByLog:
+		// A later startup derives the same outcome.
 		r.Recorded = r.Recorded.without(u)
-	case d == aborted && (!listed || outcome != checkpoint.Abort):
+	case d == aborted && !listedAborted:
+		// No index lists it, so readers learn of the abort only from this entry.
 		r.Recorded = r.Recorded.with(u, checkpoint.Abort)
-	case d == committed && !listed && !e.compacted: // after a crash, a missing index entry would prove nothing
+	case d == committed && !listed && !e.compacted:
+		// Only the absence of an index entry shows the commit. After a crash, that would show nothing.
 		r.Recorded = r.Recorded.with(u, checkpoint.Commit)
-	case d == undecided && (!listed || outcome != checkpoint.Undecided):
+	case d == undecided && !listedUndecided:
+		// The rebuilt index will look complete, so the transaction would count as committed without this entry.
 		r.Recorded = r.Recorded.with(u, checkpoint.Undecided)
 		r.Undecided = append(r.Undecided, u)
 	}
@@ -171,7 +237,11 @@ func validEntries(stored []StoredEntry, base int64) (valid []StoredEntry) {
 		if m := e.Previous; m != nil && e.MarkerUnreadable {
 			// If the earlier marker is an ABORT without an entry, this is its entry with a corrupt last offset.
 			hasEntry := slices.ContainsFunc(stored, func(o StoredEntry) bool { return o.LastOffset == m.Offset })
-			if m.Abort && m.Offset >= base && !hasEntry || !e.trim() {
+			belongsToPrevious := m.Abort && m.Offset >= base && !hasEntry
+			if belongsToPrevious {
+				continue
+			}
+			if hasRecords := e.trim(); !hasRecords {
 				continue
 			}
 		}
@@ -182,11 +252,12 @@ func validEntries(stored []StoredEntry, base int64) (valid []StoredEntry) {
 
 // trim moves the first offset past the previous marker, and reports whether any record is left.
 func (e *StoredEntry) trim() bool {
-	if e.Previous != nil {
-		e.FirstOffset, e.Previous = e.Previous.NextRecord, nil
-		return e.FirstOffset >= 0
+	if e.Previous == nil {
+		return true
 	}
-	return true
+	e.FirstOffset = e.Previous.NextRecord
+	e.Previous = nil
+	return e.FirstOffset >= 0
 }
 
 // mergeEntries combines the entries derived from markers with the stored ones. A stored entry is kept if no entry was
@@ -197,7 +268,7 @@ func mergeEntries(aborts []segment.AbortedTxn, stored []StoredEntry) []segment.A
 	for _, e := range stored {
 		i, derived := searchMarker(aborts, e.LastOffset)
 		switch {
-		case e.OtherBatch:
+		case e.OtherBatch: // its marker never existed
 		case !derived && e.trim():
 			list = append(list, e.AbortedTxn)
 		case derived && e.Previous == nil && e.startsBefore(aborts[i]):
@@ -215,11 +286,17 @@ func (e *StoredEntry) startsBefore(a segment.AbortedTxn) bool {
 
 // listsAll reports whether there is a stored entry for each of the aborts.
 func listsAll(stored []StoredEntry, aborts []segment.AbortedTxn) bool {
-	listed := make(map[[2]int64]bool, len(stored))
+	type marker struct{ producerID, offset int64 }
+	listed := make(map[marker]bool, len(stored))
 	for _, e := range stored {
-		listed[[2]int64{e.ProducerID, e.LastOffset}] = true
+		listed[marker{e.ProducerID, e.LastOffset}] = true
 	}
-	return !slices.ContainsFunc(aborts, func(a segment.AbortedTxn) bool { return !listed[[2]int64{a.ProducerID, a.LastOffset}] })
+	for _, a := range aborts {
+		if !listed[marker{a.ProducerID, a.LastOffset}] {
+			return false
+		}
+	}
+	return true
 }
 
 func byMarker(a, b segment.AbortedTxn) int { return cmp.Compare(a.LastOffset, b.LastOffset) }
