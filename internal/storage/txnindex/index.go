@@ -2,6 +2,7 @@ package txnindex
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"path/filepath"
 	"slices"
@@ -35,6 +36,16 @@ type View struct {
 
 	// WriteFailed, if not nil, is called when a write fails. It returns the error for the caller.
 	WriteFailed func(op string, err error) error
+}
+
+// checkOrder checks the order of the segments, on which every search for a marker relies.
+func (v *View) checkOrder() error {
+	for i := 1; i < len(v.Segments); i++ {
+		if base := v.Segments[i].BaseOffset(); base < v.Segments[i-1].BaseOffset() {
+			return fmt.Errorf("%v: segment %d follows segment %d", v.Partition, base, v.Segments[i-1].BaseOffset())
+		}
+	}
+	return nil
 }
 
 func (v *View) writeFailed(op string, err error) error {
@@ -98,7 +109,13 @@ type result struct {
 
 // isTrivial reports whether the .txnindex file alone describes the records of the segment. r may be nil.
 func (r *result) isTrivial() bool {
-	return r == nil || len(r.open) == 0 && len(r.ended) == 0 && !r.provisional && !r.stale && !r.inferred
+	return r == nil || len(r.open) == 0 && r.restsOnMarkers()
+}
+
+// restsOnMarkers reports whether the result is current and follows from the readable markers of the segment alone.
+func (r *result) restsOnMarkers() bool {
+	markerLost := len(r.ended) > 0 || r.provisional || r.inferred
+	return !markerLost && !r.stale
 }
 
 // A reach is the base offset of the last segment in which an open transaction ends, as of one generation.
@@ -137,13 +154,16 @@ func (x *Index) writeRecorded(v View, r Recorded) error {
 		return nil
 	}
 	x.setRecorded(r)
-	return checkpoint.WriteTransactions(v.Snapshots.FS, filepath.Join(v.Snapshots.Dir, checkpoint.TransactionsFile), r.list)
+	path := filepath.Join(v.Snapshots.Dir, checkpoint.TransactionsFile)
+	return checkpoint.WriteTransactions(v.Snapshots.FS, path, r.list)
 }
 
 // record publishes the outcomes that Resolve decided. On a full disk they are kept in memory only.
 func (x *Index) record(v View, r Result) error {
 	for _, u := range r.Undecided {
-		v.Logger.Error("transaction is undecided because its marker is lost in a corrupt range; read_committed consumers get an error for its records until the segment is repaired or `gregor topics decide` is run",
+		v.Logger.Error("transaction is undecided because its marker is lost in a corrupt range; "+
+			"read_committed consumers get an error for its records until the segment is repaired or "+
+			"`gregor topics decide` is run",
 			"partition", v.Partition, "producer", u.ProducerID, "first", u.FirstOffset, "end", u.EndOffset)
 	}
 	had := x.Recorded()
@@ -164,8 +184,9 @@ func (x *Index) resultOf(s *segment.Segment) (r *result, ok bool) {
 	if results := x.results.Load(); results != nil {
 		r = (*results)[s]
 	}
-	stale := s.TxnsRecalled() && len(s.CorruptRanges()) > 0 // the summary is that of a healthy segment
-	return r, ok && !stale && (r == nil || !r.stale)
+	summaryOutdated := s.TxnsRecalled() && hasCorruption(s) // the summary is that of a healthy segment
+	resultStale := r != nil && r.stale
+	return r, ok && !summaryOutdated && !resultStale
 }
 
 // copyOfResult returns a copy of the published result of s, which is never nil.
@@ -174,7 +195,14 @@ func (x *Index) copyOfResult(s *segment.Segment) *result {
 	if r == nil {
 		return new(result)
 	}
-	return &result{open: r.open, ended: r.ended, closed: r.closed, inferred: r.inferred, provisional: r.provisional, stale: r.stale}
+	return &result{ // without reach, which depends on open
+		open:        r.open,
+		ended:       r.ended,
+		closed:      r.closed,
+		inferred:    r.inferred,
+		provisional: r.provisional,
+		stale:       r.stale,
+	}
 }
 
 // setResult publishes the result of s, which may be nil, and drops those of segments that have left the log.
@@ -190,7 +218,9 @@ func (x *Index) setResult(segments []*segment.Segment, s *segment.Segment, r *re
 	next := map[*segment.Segment]*result{}
 	if old != nil {
 		for other, kept := range *old {
-			if i := segment.Floor(segments, other.BaseOffset()); other != s && i >= 0 && segments[i] == other {
+			i := segment.Floor(segments, other.BaseOffset())
+			stillInLog := i >= 0 && segments[i] == other
+			if stillInLog && other != s {
 				next[other] = kept
 			}
 		}
@@ -236,7 +266,7 @@ func (x *Index) beginScan(log access, s *segment.Segment) (*scanner, int, error)
 	log.Lock()
 	defer log.Unlock()
 	for running := x.scanning[s]; running != nil; running = x.scanning[s] {
-		if log.Short {
+		if log.Short { // the running scan may be a long one
 			return nil, 0, ErrNotReady
 		}
 		log.Unlock()
@@ -272,10 +302,13 @@ func (x *Index) endScan(log access, sc *scanner, i int, publish update, scanErr 
 // publishScan publishes the outcome of a scan. done is false if the scan is stale, in which case its error is void too.
 func (x *Index) publishScan(v View, sc *scanner, i int, publish update, scanErr error) (done bool, err error) {
 	n := len(sc.segments)
+	invalidated := x.generation.Load() != sc.generation
+	segmentsKept := len(v.Segments) >= n && slices.Equal(v.Segments[:n], sc.segments)
+	rolled := sc.isActive(i) && len(v.Segments) > n
 	switch {
-	case x.generation.Load() != sc.generation, len(v.Segments) < n, !slices.Equal(v.Segments[:n], sc.segments):
+	case invalidated, !segmentsKept:
 		return false, nil
-	case i == n-1 && len(v.Segments) > n: // it was rolled, so its open transactions are needed now
+	case rolled: // its open transactions are needed now, and the scan may lack its last batches
 		return false, nil
 	case scanErr != nil || publish == nil:
 		return true, scanErr

@@ -19,13 +19,15 @@ type Marker struct {
 // ignored, as they are by readers: they come from another segment's file.
 func lastMarker(segments []*segment.Segment, producerID, from, to int64) (found *Marker, err error) {
 	for i := max(0, segment.Floor(segments, from)); i < len(segments) && segments[i].BaseOffset() < to; i++ {
-		first, end := max(from, segments[i].BaseOffset()), min(to, endOf(segments, i))
+		first := max(from, segments[i].BaseOffset())
+		end := min(to, endOf(segments, i))
 		err := producer.Walk(segments[i], 0, func(l segment.Located) bool {
 			b := l.Batch
+			inRange := first <= b.BaseOffset() && b.BaseOffset() < end
 			switch m := producer.ParseMarker(b); {
-			case b.ProducerID() != producerID || b.BaseOffset() < first || b.BaseOffset() >= end:
+			case b.ProducerID() != producerID || !inRange:
 			case m.Valid:
-				found = &Marker{b.BaseOffset(), m.Abort, -1}
+				found = &Marker{Offset: b.BaseOffset(), Abort: m.Abort, NextRecord: -1}
 			case found != nil && found.NextRecord < 0 && !b.IsControl():
 				found.NextRecord = b.BaseOffset()
 			}
@@ -59,12 +61,18 @@ func hasControlBatch(segments []*segment.Segment, producerID, from, to int64) (f
 
 // mayHaveRecords reports whether the offsets [from, to) have records of a producer, or a corrupt range.
 func mayHaveRecords(segments []*segment.Segment, producerID, from, to int64) (found bool, err error) {
-	for i := max(0, segment.Floor(segments, from)); from < to && i < len(segments) && segments[i].BaseOffset() < to && !found; i++ {
+	if from >= to {
+		return false, nil
+	}
+	for i := max(0, segment.Floor(segments, from)); i < len(segments) && segments[i].BaseOffset() < to && !found; i++ {
 		at, ok, err := segments[i].Translate(from, 0)
 		if ok {
 			err = producer.Walk(segments[i], at.Position, func(l segment.Located) bool {
 				b := l.Batch
-				found = found || b.BaseOffset() < to && b.ProducerID() == producerID && !b.IsControl() && b.Count() > 0
+				ofProducer := b.BaseOffset() < to && b.ProducerID() == producerID
+				if ofProducer && !b.IsControl() && b.Count() > 0 {
+					found = true
+				}
 				return !found && b.BaseOffset() < to
 			}, func(d segment.Damage) error {
 				found = found || d.First < to
@@ -88,6 +96,9 @@ func mayBeginIn(segments []*segment.Segment) func(producerID, offset int64) (boo
 		return segments[i].TxnMayBegin(producerID, offset)
 	}
 }
+
+// hasCorruption reports whether a range of s is quarantined. The segment may have corruption that no read has met yet.
+func hasCorruption(s *segment.Segment) bool { return len(s.CorruptRanges()) > 0 }
 
 // endOf returns the base offset of the segment after segments[i], or math.MaxInt64 for the active segment.
 func endOf(segments []*segment.Segment, i int) int64 {

@@ -28,8 +28,11 @@ func Reconcile(segments []*segment.Segment, s *segment.Segment, aborts []segment
 		}
 		in.Stored = append(in.Stored, e)
 	}
-	// ResolveAfterCrash checks the entries whose marker is in a corrupt range.
-	if err := findPreviousMarkers(segments, &in, len(s.CorruptRanges()) == 0); err != nil {
+	unmatched := searchUnmatched
+	if hasCorruption(s) { // ResolveAfterCrash checks the entries whose marker is in a corrupt range
+		unmatched = skipUnmatched
+	}
+	if err := findPreviousMarkers(segments, &in, unmatched); err != nil {
 		return err
 	}
 	if r := Resolve(in); !slices.Equal(r.Aborted, list) {
