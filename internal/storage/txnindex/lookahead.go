@@ -18,13 +18,19 @@ const (
 	lookaheadBytesMax = 640 << 10
 )
 
-// LookAhead returns the aborted transactions of a slice of segments[i] if Lookup would first have to scan a large segment.
-// It uses no index and no snapshot: it reads on until it has seen the marker of each transactional batch in the slice.
-// The first offset of a transaction is that of its first batch in the slice, which is all that a consumer needs.
+// LookAhead returns the aborted transactions of a slice of segments[i] if Lookup would first have to scan a large
+// segment. It uses no index and no snapshot: it reads on until it has seen the marker of each transactional batch in
+// the slice. The first offset of a transaction is that of its first batch in the slice, which is all that a consumer
+// needs.
 //
 // ok is false if the caller must use Lookup, because that is cheap or because the batches do not show every outcome.
-func (x *Index) LookAhead(segments []*segment.Segment, i int, slice segment.Slice) (aborted []segment.AbortedTxn, ok bool) {
-	if !x.needsLongScan(segments[i:]) || !x.Recorded().IsEmpty() || len(segments[i].CorruptRanges()) > 0 {
+func (x *Index) LookAhead(
+	segments []*segment.Segment, i int, slice segment.Slice,
+) (aborted []segment.AbortedTxn, ok bool) {
+	if !x.needsLongScan(segments[i:]) {
+		return nil, false
+	}
+	if !x.Recorded().IsEmpty() || hasCorruption(segments[i]) { // the batches may not show every outcome
 		return nil, false
 	}
 	w := markerSearch{open: map[int64]int64{}, bytesLeft: lookaheadBytesMax}
@@ -33,7 +39,9 @@ func (x *Index) LookAhead(segments []*segment.Segment, i int, slice segment.Slic
 		if err != nil || !w.continues() {
 			break
 		}
-		err = s.MarkerHeaders(w.position, func(h segment.BatchHeader, cost int) bool { return w.afterSlice(s, h, cost) })
+		err = s.MarkerHeaders(w.position, func(h segment.BatchHeader, cost int) bool {
+			return w.afterSlice(s, h, cost)
+		})
 		w.position = 0
 	}
 	if w.transactional {
@@ -54,8 +62,14 @@ func (x *Index) needsLongScan(segments []*segment.Segment) bool {
 		if !ok && s.Size() > stepBytes {
 			return true
 		}
-		if ok && (r == nil || len(r.open) == 0 || s != segments[0] && r.open[0].FirstOffset >= segments[1].BaseOffset()) {
-			return false // no transaction of the first segment continues after s
+		if !ok {
+			continue
+		}
+		if r == nil || len(r.open) == 0 {
+			return false // no transaction continues after s
+		}
+		if s != segments[0] && r.open[0].FirstOffset >= segments[1].BaseOffset() {
+			return false // even the oldest one that continues starts after the first segment
 		}
 	}
 	return false
@@ -78,8 +92,11 @@ func (w *markerSearch) continues() bool { return len(w.open) > 0 && !w.failed &&
 func (w *markerSearch) inSlice(s *segment.Segment, h segment.BatchHeader) bool {
 	w.visit(s, h)
 	_, isOpen := w.open[h.ProducerID]
-	if h.Transactional && !h.Control && !h.Empty && !isOpen {
-		w.open[h.ProducerID], w.transactional = h.First, true
+	// An empty batch starts no transaction, because compaction may have removed its marker.
+	hasTxnRecords := h.Transactional && !h.Control && !h.Empty
+	if hasTxnRecords && !isOpen {
+		w.open[h.ProducerID] = h.First
+		w.transactional = true
 	}
 	return !w.failed
 }
@@ -93,8 +110,11 @@ func (w *markerSearch) afterSlice(s *segment.Segment, h segment.BatchHeader, cos
 // visit applies a batch to the open transactions. A gap fails the search, because it may be a lost marker.
 func (w *markerSearch) visit(s *segment.Segment, h segment.BatchHeader) {
 	first, isOpen := w.open[h.ProducerID]
-	w.failed = len(w.open) > 0 && h.First != w.next || isOpen && !h.Transactional
-	w.next, w.position = h.Last+1, h.Position+int64(h.Size)
+	gapInTxn := len(w.open) > 0 && h.First != w.next
+	endedWithoutMarker := isOpen && !h.Transactional
+	w.failed = gapInTxn || endedWithoutMarker
+	w.next = h.Last + 1
+	w.position = h.Position + int64(h.Size)
 	if w.failed || !isOpen || !h.Control {
 		return
 	}
@@ -111,7 +131,12 @@ func (w *markerSearch) visit(s *segment.Segment, h segment.BatchHeader) {
 	w.failed = !m.Valid
 	delete(w.open, h.ProducerID)
 	if m.Abort {
-		w.aborted = append(w.aborted, segment.AbortedTxn{ProducerID: h.ProducerID, FirstOffset: first, LastOffset: h.Last, LastStableOffset: first})
+		w.aborted = append(w.aborted, segment.AbortedTxn{
+			ProducerID:       h.ProducerID,
+			FirstOffset:      first,
+			LastOffset:       h.Last,
+			LastStableOffset: first,
+		})
 	}
 }
 
@@ -128,7 +153,8 @@ func verifiedHeaders(s *segment.Segment, offset int64, visit func(segment.BatchH
 		}
 		more = false
 		err = segment.SliceHeaders(slice, func(h segment.BatchHeader) bool {
-			more, offset = visit(h), max(offset, h.Last)+1
+			more = visit(h)
+			offset = max(offset, h.Last) + 1
 			return more
 		})
 		slice.Release()
@@ -143,7 +169,8 @@ func verifiedHeaders(s *segment.Segment, offset int64, visit func(segment.BatchH
 func (x *Index) wantVerified(base int64) {
 	for {
 		old := x.wanted.Load()
-		if old != 0 && old <= base+1 || x.wanted.CompareAndSwap(old, base+1) {
+		alreadyWanted := old != 0 && old <= base+1
+		if alreadyWanted || x.wanted.CompareAndSwap(old, base+1) {
 			return
 		}
 	}
@@ -153,9 +180,10 @@ func (x *Index) wantVerified(base int64) {
 func (x *Index) WantsVerification() bool { return x.wanted.Load() != 0 }
 
 // VerifyWanted scans the segments that readers have avoided with LookAhead, newest first. If a reader has met a
-// transaction, that is the whole log. pace is called with a number of bytes that were read; it may wait, or stop the scan
-// with an error. No reader waits for these scans: one that needs a segment meanwhile scans it at full speed, and its
-// result ends the paced scan. A segment is skipped if the log changes during its scan, until the next reader asks for it.
+// transaction, that is the whole log. pace is called with a number of bytes that were read; it may wait, or stop the
+// scan with an error. No reader waits for these scans: one that needs a segment meanwhile scans it at full speed, and
+// its result ends the paced scan. A segment is skipped if the log changes during its scan, until the next reader asks
+// for it.
 func (x *Index) VerifyWanted(log Log, segments []*segment.Segment, pace func(bytes int) error) error {
 	from := x.wanted.Swap(0) - 1
 	if from < 0 {
@@ -176,7 +204,8 @@ func (x *Index) verifyPaced(log Log, s *segment.Segment, pace func(bytes int) er
 		return nil
 	}
 	log.Lock()
-	sc, running := x.newScanner(log.View()), x.scanning[s] != nil
+	sc := x.newScanner(log.View())
+	running := x.scanning[s] != nil
 	log.Unlock()
 	i := slices.Index(sc.segments, s)
 	if i < 0 || running {

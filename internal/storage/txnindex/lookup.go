@@ -37,7 +37,8 @@ func (x *Index) aborted(log access, s *segment.Segment, start, end int64) ([]seg
 	_, before := x.resultOf(s)
 	list, _, err := s.Aborted(start, end)
 	_, after := x.resultOf(s)
-	if !before || !after || x.generation.Load() != generation { // the entries may come from a file that another reader has rejected
+	invalidated := x.generation.Load() != generation
+	if !before || !after || invalidated { // the entries may come from a file that another reader has rejected
 		return nil, errRescan
 	}
 	return list, x.forgetIfChanged(log, s, err)
@@ -45,7 +46,8 @@ func (x *Index) aborted(log access, s *segment.Segment, start, end int64) ([]seg
 
 func (x *Index) lookup(log access, q *Query) ([]segment.AbortedTxn, []Undecided, error) {
 	var aborted []segment.AbortedTxn
-	for k, last := q.First, q.Last; k <= last; k++ {
+	last := q.Last // it grows, because an abort is indexed in the segment of its marker
+	for k := q.First; k <= last; k++ {
 		r, err := x.resolved(log, q.Segments[k])
 		if err != nil {
 			return nil, nil, err
@@ -91,16 +93,18 @@ func (x *Index) follow(log access, q *Query, i int, r *result) (int, error) {
 	if known := r.reach.Load(); known != nil && known.generation == generation {
 		return max(i, segment.Floor(q.Segments, known.base)), nil
 	}
-	all, k := len(pending) == len(r.open), i
+	followsAll := len(pending) == len(r.open)
+	k := i
 	for len(pending) > 0 && k+1 < len(q.Segments) {
 		k++
 		if err := x.dropEnded(log, q.Segments[k], pending); err != nil {
 			return 0, err
 		}
 	}
-	if all && len(pending) == 0 {
+	if followsAll && len(pending) == 0 { // only then does the result hold for every query
 		r.reach.Store(&reach{generation, q.Segments[k].BaseOffset()})
 	}
+	// A recorded commit has no marker to find.
 	maps.DeleteFunc(pending, func(producerID, first int64) bool {
 		outcome, listed := x.Recorded().covering(producerID, first)
 		return listed && outcome == checkpoint.Commit
@@ -108,7 +112,9 @@ func (x *Index) follow(log access, q *Query, i int, r *result) (int, error) {
 	if len(pending) == 0 || k == i {
 		return k, nil
 	}
-	return k, x.scanUnlocked(log, q.Segments[i], func(sc *scanner, i int) (update, error) { return x.resolveEndless(sc, i, pending) })
+	return k, x.scanUnlocked(log, q.Segments[i], func(sc *scanner, i int) (update, error) {
+		return x.resolveEndless(sc, i, pending)
+	})
 }
 
 // dropEnded removes the transactions that end in s from pending.
@@ -116,7 +122,8 @@ func (x *Index) dropEnded(log access, s *segment.Segment, pending map[int64]int6
 	if _, err := x.resolved(log, s); err != nil {
 		return err
 	}
-	generation, r := x.generation.Load(), x.copyOfResult(s)
+	generation := x.generation.Load()
+	r := x.copyOfResult(s)
 	unknown := map[int64]int64{}
 	for id, first := range pending {
 		indexed, err := x.aborted(log, s, first, first+1) // its marker may be corrupt
@@ -141,15 +148,18 @@ func (x *Index) dropEnded(log access, s *segment.Segment, pending map[int64]int6
 	for _, t := range ends {
 		delete(pending, t.ProducerID)
 	}
-	if err != nil || len(ends) == 0 || len(s.CorruptRanges()) > 0 { // a corrupt range may hide an earlier marker, and s was rebuilt anyway
+	if err != nil || len(ends) == 0 {
 		return err
+	}
+	if hasCorruption(s) { // a corrupt range may hide an earlier marker, and s was rebuilt anyway
+		return nil
 	}
 	if err := x.checkFirstOffsets(log, s, ends); err != nil {
 		return err
 	}
 	log.Lock()
 	defer log.Unlock()
-	if x.generation.Load() == generation {
+	if x.generation.Load() == generation { // otherwise the markers may be gone
 		for _, offset := range slices.Sorted(maps.Keys(ends)) {
 			x.Closed(log.View().Segments, s, ends[offset])
 		}
@@ -159,12 +169,16 @@ func (x *Index) dropEnded(log access, s *segment.Segment, pending map[int64]int6
 
 // includes reports whether the list has a transaction of the producer that starts at or before first.
 func includes(list []segment.OpenTxn, producerID, first int64) bool {
-	return slices.ContainsFunc(list, func(t segment.OpenTxn) bool { return t.ProducerID == producerID && t.FirstOffset <= first })
+	return slices.ContainsFunc(list, func(t segment.OpenTxn) bool {
+		return t.ProducerID == producerID && t.FirstOffset <= first
+	})
 }
 
 // firstMarkers returns the transactions of open that end in s, by the offset of their producer's first marker, and
 // removes them from open.
-func firstMarkers(s *segment.Segment, open map[int64]int64, policy ScanPolicy) (ends map[int64]segment.OpenTxn, err error) {
+func firstMarkers(
+	s *segment.Segment, open map[int64]int64, policy ScanPolicy,
+) (ends map[int64]segment.OpenTxn, err error) {
 	var stopped error
 	var paced int64
 	ends = map[int64]segment.OpenTxn{}
@@ -179,14 +193,19 @@ func firstMarkers(s *segment.Segment, open map[int64]int64, policy ScanPolicy) (
 		case policy.Short && position > shortScanBytes:
 			stopped = ErrNotReady
 		case policy.Pace != nil:
-			stopped, paced = policy.Pace(int(position-paced)), position
+			stopped = policy.Pace(int(position - paced))
+			paced = position
 		}
 		return stopped == nil
 	}
 	if s.TxnsRecalled() { // a bit flip since the last scan could make a batch look like a marker
-		err = verifiedHeaders(s, s.BaseOffset(), func(h segment.BatchHeader) bool { return visit(h.ProducerID, h.Last, h.Position, h.Control) })
+		err = verifiedHeaders(s, s.BaseOffset(), func(h segment.BatchHeader) bool {
+			return visit(h.ProducerID, h.Last, h.Position, h.Control)
+		})
 	} else {
-		err = s.Headers(0, s.Size(), func(h segment.Header) bool { return visit(h.ProducerID, h.Last, h.Position, h.Control) })
+		err = s.Headers(0, s.Size(), func(h segment.Header) bool {
+			return visit(h.ProducerID, h.Last, h.Position, h.Control)
+		})
 	}
 	return ends, cmp.Or(err, stopped)
 }
@@ -197,7 +216,9 @@ func (x *Index) checkFirstOffsets(log access, s *segment.Segment, ends map[int64
 	startsLate := func(a segment.AbortedTxn) bool {
 		t, ok := ends[a.LastOffset]
 		_, recorded := x.Recorded().covering(t.ProducerID, t.FirstOffset)
-		return ok && !recorded && t.ProducerID == a.ProducerID && t.FirstOffset < a.FirstOffset
+		sameTxn := ok && t.ProducerID == a.ProducerID
+		// The marker of a recorded transaction is lost, so this one ends a later transaction.
+		return sameTxn && !recorded && t.FirstOffset < a.FirstOffset
 	}
 	list, err := x.aborted(log, s, 0, slices.Max(slices.Collect(maps.Keys(ends)))+1)
 	if err != nil || !slices.ContainsFunc(list, startsLate) {
@@ -243,7 +264,7 @@ func (x *Index) checkFirstOffsets(log access, s *segment.Segment, ends map[int64
 func (x *Index) resolveEndless(sc *scanner, i int, endless map[int64]int64) (update, error) {
 	s := sc.segments[i]
 	had, ok := x.resultOf(s)
-	if !ok || had == nil || i+1 == len(sc.segments) {
+	if !ok || had == nil || sc.isActive(i) {
 		return nil, nil
 	}
 	in := Input{Base: s.BaseOffset(), End: endOf(sc.segments, i), Open: had.open, Recorded: sc.recorded}
@@ -251,31 +272,12 @@ func (x *Index) resolveEndless(sc *scanner, i int, endless map[int64]int64) (upd
 		if _, ok := endless[t.ProducerID]; !ok {
 			continue
 		}
-		u := Unresolved{UnresolvedTxn: producer.UnresolvedTxn{
-			ProducerID: t.ProducerID, First: segment.Place{Offset: t.FirstOffset}, LostFirst: in.End - 1, LostEnd: in.End,
-		}}
-		first := t.FirstOffset
-		if first < sc.logStart { // the producer state may know the transaction by a later record
-			first = math.MaxInt64
+		u, hasMarker, err := sc.describeEndless(i, t)
+		if err != nil {
+			return nil, err
 		}
-		if u.OpenAtLogEnd = sc.isOpen(t.ProducerID, first); !u.OpenAtLogEnd {
-			if err := sc.checkLongScan(); err != nil {
-				return nil, err
-			}
-			// The marker may have been appended since the reader took its view of the log.
-			found, err := hasControlBatch(sc.segments, t.ProducerID, t.FirstOffset, math.MaxInt64)
-			if err != nil {
-				return nil, err
-			}
-			if found {
-				continue
-			}
-			// An index entry of the producer shows that it has a later marker, which is corrupt and not compacted away.
-			indexed, err := indexesList(sc.segments[i+1:], t.ProducerID)
-			if err != nil {
-				return nil, err
-			}
-			u.MarkerCompacted = sc.compact && !indexed
+		if hasMarker {
+			continue
 		}
 		in.Unresolved = append(in.Unresolved, u)
 	}
@@ -290,6 +292,38 @@ func (x *Index) resolveEndless(sc *scanner, i int, endless map[int64]int64) (upd
 		x.setResult(v.Segments, s, &result{open: r.Open, ended: had.ended, provisional: had.provisional, inferred: true})
 		return nil
 	}, nil
+}
+
+// describeEndless returns what the log shows about a transaction that is open after segments[i], and for which a reader
+// has found no marker. hasMarker is true if it has one after all.
+func (sc *scanner) describeEndless(i int, t segment.OpenTxn) (u Unresolved, hasMarker bool, err error) {
+	end := endOf(sc.segments, i)
+	u.UnresolvedTxn = producer.UnresolvedTxn{
+		ProducerID: t.ProducerID,
+		First:      segment.Place{Offset: t.FirstOffset},
+		LostFirst:  end - 1,
+		LostEnd:    end,
+	}
+	first := t.FirstOffset
+	if first < sc.logStart { // the producer state may know the transaction by a later record
+		first = math.MaxInt64
+	}
+	u.OpenAtLogEnd = sc.isOpen(t.ProducerID, first)
+	if u.OpenAtLogEnd {
+		return u, false, nil
+	}
+	if err := sc.checkLongScan(); err != nil {
+		return u, false, err
+	}
+	// The marker may have been appended since the reader took its view of the log.
+	hasMarker, err = hasControlBatch(sc.segments, t.ProducerID, t.FirstOffset, math.MaxInt64)
+	if err != nil || hasMarker {
+		return u, hasMarker, err
+	}
+	// An index entry of the producer shows that it has a later marker, which is corrupt and not compacted away.
+	indexed, err := indexesList(sc.segments[i+1:], t.ProducerID)
+	u.MarkerCompacted = sc.compact && !indexed
+	return u, false, err
 }
 
 // indexesList reports whether the transaction index of any of the segments has an entry of the producer.
