@@ -24,12 +24,19 @@ func undecidedOf(t checkpoint.LostTransaction) Undecided {
 
 // asAborted returns the entry that readers get if the transaction counts as aborted.
 func (u Undecided) asAborted() segment.AbortedTxn {
-	return segment.AbortedTxn{ProducerID: u.ProducerID, FirstOffset: u.FirstOffset, LastOffset: u.EndOffset - 1, LastStableOffset: u.FirstOffset}
+	return segment.AbortedTxn{
+		ProducerID:       u.ProducerID,
+		FirstOffset:      u.FirstOffset,
+		LastOffset:       u.EndOffset - 1,
+		LastStableOffset: u.FirstOffset, // the true one is unknown, and a higher one could end Kafka's search too early
+	}
 }
 
 // endsIn reports whether the marker is assumed to be in one of the corrupt ranges.
 func (u Undecided) endsIn(ranges []segment.Damage) bool {
-	return slices.ContainsFunc(ranges, func(d segment.Damage) bool { return d.First < u.EndOffset && u.EndOffset <= d.End })
+	return slices.ContainsFunc(ranges, func(d segment.Damage) bool {
+		return d.First < u.EndOffset && u.EndOffset <= d.End
+	})
 }
 
 // is reports whether an entry of gregor-transactions describes the same transaction.
@@ -78,7 +85,12 @@ func (r Recorded) covering(producerID, offset int64) (checkpoint.TransactionOutc
 
 // with returns a copy in which u has the given outcome.
 func (r Recorded) with(u Undecided, o checkpoint.TransactionOutcome) Recorded {
-	t := checkpoint.LostTransaction{ProducerID: u.ProducerID, FirstOffset: u.FirstOffset, EndOffset: u.EndOffset, Outcome: o}
+	t := checkpoint.LostTransaction{
+		ProducerID:  u.ProducerID,
+		FirstOffset: u.FirstOffset,
+		EndOffset:   u.EndOffset,
+		Outcome:     o,
+	}
 	return Recorded{list: append(slices.Clip(r.without(u).list), t)}
 }
 
@@ -103,7 +115,9 @@ func (r Recorded) without(u Undecided) Recorded {
 func (r Recorded) truncated(end int64, isOpen func(producerID, first int64) bool) Recorded {
 	next := Recorded{corrupt: r.corrupt}
 	for _, t := range r.list {
-		if t.EndOffset <= end || t.FirstOffset < end && !isOpen(t.ProducerID, t.FirstOffset) {
+		untouched := t.EndOffset <= end
+		cutShort := !untouched && t.FirstOffset < end
+		if untouched || cutShort && !isOpen(t.ProducerID, t.FirstOffset) {
 			t.EndOffset = min(t.EndOffset, end)
 			next.list = append(next.list, t)
 		}
@@ -151,7 +165,9 @@ func (r Recorded) withoutDisproved(segments []*segment.Segment) (Recorded, error
 		if segment.IgnoreCorrupt(err) != nil {
 			return r, err
 		}
-		if m != nil || err == nil && !begins {
+		markerReadable := m != nil
+		neverBegan := err == nil && !begins // corrupt batches contradict nothing
+		if markerReadable || neverBegan {
 			next = next.without(undecidedOf(t))
 		}
 	}

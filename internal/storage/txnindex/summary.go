@@ -38,11 +38,11 @@ func (x *Index) Summaries(v View) []*Summary {
 	for i, s := range v.Segments {
 		pages, ok := s.TxnPages()
 		r := x.copyOfResult(s)
-		if !ok || len(s.CorruptRanges()) > 0 || r.stale || r.provisional || r.inferred || len(r.ended) > 0 {
+		if !ok || hasCorruption(s) || !r.restsOnMarkers() {
 			continue
 		}
 		open := r.open
-		if i == len(list)-1 {
+		if i == len(list)-1 { // see openIfSealed
 			open = v.Producers.OpenTxns()
 		}
 		list[i] = newSummary(pages, open, r.closed)
@@ -50,8 +50,8 @@ func (x *Index) Summaries(v View) []*Summary {
 	return list
 }
 
-// Recall restores the summaries of an earlier process, before the log has readers. list has one element for each segment,
-// which may be nil. What recovery has found takes precedence. Recall reads nothing.
+// Recall restores the summaries of an earlier process, before the log has readers. list has one element for each
+// segment, which may be nil. What recovery has found takes precedence. Recall reads nothing.
 func (x *Index) Recall(v View, list []*Summary) {
 	if len(list) != len(v.Segments) || !x.Recorded().IsEmpty() {
 		return
@@ -62,7 +62,7 @@ func (x *Index) Recall(v View, list []*Summary) {
 	}
 	for i, s := range v.Segments {
 		m := list[i]
-		if m == nil || s.TxnsComplete() || len(s.CorruptRanges()) > 0 {
+		if m == nil || s.TxnsComplete() || hasCorruption(s) {
 			continue
 		}
 		if i == len(list)-1 && !slices.Equal(m.open, v.Producers.OpenTxns()) {

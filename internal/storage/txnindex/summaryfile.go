@@ -71,7 +71,8 @@ func DecodeSummaryFile(b []byte) (*SummaryFile, error) {
 	d := bytereader.New(b[summaryHeader+len(f.TopicID):])
 	f.Partition = int32(d.Varint())
 	for len(d.Rest()) > 0 {
-		f.Segments = append(f.Segments, SealedSummary{SegmentID{d.Varint(), d.Varint(), d.Varint(), d.Varint()}, ReadSummary(&d)})
+		id := SegmentID{Base: d.Varint(), End: d.Varint(), Size: d.Varint(), Modified: d.Varint()}
+		f.Segments = append(f.Segments, SealedSummary{ID: id, Summary: ReadSummary(&d)})
 	}
 	if d.Failed() {
 		return nil, errBadSummaryFile

@@ -24,8 +24,8 @@ func (x *Index) Verify(l Log, s *segment.Segment) error {
 // errRescan means that a segment has lost its result, so that the lookup must start again.
 var errRescan = errors.New("the transaction index must be verified again")
 
-// forgetIfChanged returns errRescan and drops the index of s if err shows that its file has changed since it was verified.
-// Otherwise it returns err.
+// forgetIfChanged returns errRescan and drops the index of s if err shows that its file has changed since it was
+// verified. Otherwise it returns err.
 func (x *Index) forgetIfChanged(log access, s *segment.Segment, err error) error {
 	if !segment.IsTxnIndexCorrupt(err) {
 		return err
@@ -59,7 +59,7 @@ func (x *Index) verify(sc *scanner, i int) (update, error) {
 	if err := s.ConfirmRecalledTxns(); err != nil {
 		return nil, err
 	}
-	if _, ok := x.resultOf(s); ok {
+	if _, ok := x.resultOf(s); ok { // the summary is confirmed, or another reader has scanned the segment
 		return nil, nil
 	}
 	if sc.policy.Short && sc.size(i) > stepBytes {
@@ -73,10 +73,10 @@ func (x *Index) verify(sc *scanner, i int) (update, error) {
 	if problem != nil && !segment.IsTxnIndexCorrupt(problem) {
 		return nil, problem
 	}
-	if _, ok := x.resultOf(s); ok {
+	if _, ok := x.resultOf(s); ok { // it lacked only this verification, or another scan has ended meanwhile
 		return nil, nil
 	}
-	healthy := problem == nil && scan.Intact && len(s.CorruptRanges()) == 0
+	healthy := problem == nil && scan.Intact && !hasCorruption(s)
 	if healthy && !s.TxnsComplete() {
 		sc.confirmed = scan.Aborted
 		if healthy, err = sc.matchesHeaders(i, &scan); err != nil {
@@ -84,7 +84,11 @@ func (x *Index) verify(sc *scanner, i int) (update, error) {
 		}
 	}
 	if !healthy && segment.IsTxnIndexCorrupt(s.CheckTxnPages()) {
-		return func(View) error { x.forget(s); return nil }, nil // the writer must not append to this file during a rebuild
+		// The writer must not append to this file during a rebuild.
+		return func(View) error {
+			x.forget(s)
+			return nil
+		}, nil
 	}
 	if !healthy {
 		return x.rebuild(sc, i, problem)
@@ -99,7 +103,9 @@ func (x *Index) verify(sc *scanner, i int) (update, error) {
 
 // lacksOpen reports whether segments[i] is the active one and the producer state lacks one of its open transactions.
 func (sc *scanner) lacksOpen(i int, open []segment.OpenTxn) bool {
-	return i == len(sc.segments)-1 && slices.ContainsFunc(open, func(t segment.OpenTxn) bool { return !sc.isOpen(t.ProducerID, t.FirstOffset) })
+	return sc.isActive(i) && slices.ContainsFunc(open, func(t segment.OpenTxn) bool {
+		return !sc.isOpen(t.ProducerID, t.FirstOffset)
+	})
 }
 
 // verifyEntries checks each entry in the index of s against its marker and its first batch, once. scanned may be nil.
@@ -130,7 +136,8 @@ func (x *Index) rebuild(sc *scanner, i int, problem error) (update, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, r := sc.segments[i], Resolve(in)
+	s := sc.segments[i]
+	r := Resolve(in)
 	stored := make([]segment.AbortedTxn, len(in.Stored))
 	for k, e := range in.Stored {
 		stored[k] = e.AbortedTxn
@@ -142,7 +149,10 @@ func (x *Index) rebuild(sc *scanner, i int, problem error) (update, error) {
 		}
 	}
 	return func(v View) error {
-		x.producersWrong = x.producersWrong || len(in.Unresolved) == 0 && sc.lacksOpen(i, r.Open)
+		// r.Open includes unresolved transactions, which the producer state need not have.
+		if len(in.Unresolved) == 0 && sc.lacksOpen(i, r.Open) {
+			x.producersWrong = true
+		}
 		if err := x.publish(v, s, in, r); err != nil {
 			return err
 		}
@@ -154,21 +164,27 @@ func (x *Index) rebuild(sc *scanner, i int, problem error) (update, error) {
 	}, nil
 }
 
-// misleads reports whether the stored entries would give a reader other records than the correct ones. Other differences
-// are normal, because an entry depends on the batches that existed when it was written or derived: compaction drops the
-// entries of transactions that it has removed, and a restart of Kafka forgets the batches below the log start offset.
+// misleads reports whether the stored entries would give a reader other records than the correct ones. Other
+// differences are normal, because an entry depends on the batches that existed when it was written or derived:
+// compaction drops the entries of transactions that it has removed, and a restart of Kafka forgets the batches below
+// the log start offset.
 func (sc *scanner) misleads(stored, correct []segment.AbortedTxn) (bool, error) {
 	matched := 0
 	for _, a := range correct {
-		covered := a.LastOffset
+		covered := a.LastOffset // the stored index hides the producer's records from here on
 		if k, ok := searchMarker(stored, a.LastOffset); ok {
 			e := stored[k]
-			if e.ProducerID != a.ProducerID || e.FirstOffset < a.FirstOffset || e.LastStableOffset > a.LastStableOffset && a.LastStableOffset >= sc.logStart {
+			hidesOtherRecords := e.ProducerID != a.ProducerID || e.FirstOffset < a.FirstOffset
+			endsSearchEarly := e.LastStableOffset > a.LastStableOffset && a.LastStableOffset >= sc.logStart
+			if hidesOtherRecords || endsSearchEarly {
 				return true, nil
 			}
-			matched, covered = matched+1, e.FirstOffset
+			matched++
+			covered = e.FirstOffset
 		}
-		if found, err := mayHaveRecords(sc.segments, a.ProducerID, max(a.FirstOffset, sc.logStart), covered); found || err != nil {
+		// An entry that is missing or starts late does no harm unless aborted records are left before it.
+		found, err := mayHaveRecords(sc.segments, a.ProducerID, max(a.FirstOffset, sc.logStart), covered)
+		if found || err != nil {
 			return found, err
 		}
 	}
@@ -184,7 +200,11 @@ func (x *Index) publish(v View, s *segment.Segment, in Input, r Result) error {
 	if err := x.record(v, r); err != nil {
 		return err
 	}
-	x.setResult(v.Segments, s, &result{open: openIfSealed(v, s, r.Open), ended: r.Ended, provisional: len(in.Unresolved) > 0})
+	x.setResult(v.Segments, s, &result{
+		open:        openIfSealed(v, s, r.Open),
+		ended:       r.Ended,
+		provisional: len(in.Unresolved) > 0,
+	})
 	return x.replaceEntries(v, s, len(in.Stored), r.Aborted)
 }
 

@@ -75,7 +75,8 @@ func (x *Index) Sealed(segments []*segment.Segment, s *segment.Segment, open []s
 		return // the first reader scans it
 	}
 	r := x.copyOfResult(s)
-	r.open, r.stale = open, false
+	r.open = open
+	r.stale = false
 	x.setResult(segments, s, r)
 }
 
@@ -123,10 +124,12 @@ func (x *Index) DirRenamed() { x.generation.Add(1) }
 // outcome is known only from a marker that will be removed. It returns the transactions that are known to continue
 // after a corrupt range, which the new producer state must keep open.
 func (x *Index) PrepareTruncation(v View, offset int64) (ongoing []segment.OpenTxn, err error) {
-	sc, last := x.newScanner(v), segment.Floor(v.Segments, offset)
+	sc := x.newScanner(v)
+	last := segment.Floor(v.Segments, offset)
 	after := Input{End: math.MaxInt64, Recorded: sc.recorded}
 	for i, s := range v.Segments[:last+1] {
-		if !x.mayHaveUnresolved(s, i == last) || sc.isIntact(i) {
+		isTruncated := i == last
+		if !x.mayHaveUnresolved(s, isTruncated) || sc.isIntact(i) {
 			continue
 		}
 		in, err := sc.gather(i)
@@ -134,10 +137,12 @@ func (x *Index) PrepareTruncation(v View, offset int64) (ongoing []segment.OpenT
 			return nil, err
 		}
 		for _, u := range in.Unresolved {
-			switch t := u.UnresolvedTxn; {
+			t := u.UnresolvedTxn
+			losesOnlyMarker := t.First.Offset < offset && t.MarkerOffset >= offset
+			switch {
 			case t.Outcome == producer.Ongoing:
 				ongoing = append(ongoing, t.AsOpen())
-			case t.First.Offset < offset && t.MarkerOffset >= offset && !t.Recorded:
+			case losesOnlyMarker && !t.Recorded:
 				t.Outcome = producer.Pending // as it will be without the marker
 				after.Unresolved = append(after.Unresolved, Unresolved{UnresolvedTxn: t})
 			}
@@ -149,8 +154,9 @@ func (x *Index) PrepareTruncation(v View, offset int64) (ongoing []segment.OpenT
 // mayHaveUnresolved reports whether a truncation must scan s first. The segment that is truncated is scanned even
 // without known corruption, because the batches that would reveal it are about to be removed.
 func (x *Index) mayHaveUnresolved(s *segment.Segment, truncated bool) bool {
-	corrupt := len(s.CorruptRanges()) > 0
-	if !s.TxnsComplete() || !s.TxnIndexVerified() || s.TxnsRecalled() {
+	corrupt := hasCorruption(s)
+	checkedByThisProcess := s.TxnsComplete() && s.TxnIndexVerified() && !s.TxnsRecalled()
+	if !checkedByThisProcess {
 		return corrupt || truncated
 	}
 	r, _ := x.resultOf(s)
@@ -167,12 +173,13 @@ func (x *Index) Truncated(v View, offset int64) error {
 	for i, s := range v.Segments {
 		switch r, ok := x.resultOf(s); {
 		case ok && r != nil && r.provisional:
-			// Resolve it again now: the producer state shows which transactions are open only until their markers arrive.
+			// Resolve it again now: the producer state shows which transactions are open only until their markers
+			// arrive.
 			x.invalidate(s)
 			if err := x.rebuildLocked(v, i, nil); err != nil {
 				return err
 			}
-		case i == len(v.Segments)-1:
+		case i == len(v.Segments)-1: // it is the active segment now, whose open transactions the producer state tracks
 			x.setResult(v.Segments, s, nil)
 		}
 	}
@@ -223,10 +230,11 @@ func (x *Index) Decide(v View, u Undecided, commit bool) error {
 	}
 	had := x.Recorded()
 	if err := x.writeRecorded(v, had.with(u, outcome)); err != nil {
-		x.setRecorded(had)
+		x.setRecorded(had) // readers must not act on a decision that a restart would forget
 		return v.writeFailed("write "+checkpoint.TransactionsFile, err)
 	}
-	v.Logger.Warn("recorded the outcome of an undecided transaction", "partition", v.Partition, "producer", u.ProducerID, "first", u.FirstOffset, "outcome", outcome)
+	v.Logger.Warn("recorded the outcome of an undecided transaction",
+		"partition", v.Partition, "producer", u.ProducerID, "first", u.FirstOffset, "outcome", outcome)
 	if commit {
 		return nil
 	}
@@ -237,7 +245,9 @@ func (x *Index) Decide(v View, u Undecided, commit bool) error {
 // transaction may have ended in the same corrupt range, because the entry would imply that it did not.
 func (x *Index) indexAbort(v View, u Undecided) error {
 	s := v.Segments[max(0, segment.Floor(v.Segments, u.EndOffset-1))]
-	shared := slices.ContainsFunc(x.Recorded().list, func(t checkpoint.LostTransaction) bool { return t.EndOffset == u.EndOffset && !u.is(t) })
+	shared := slices.ContainsFunc(x.Recorded().list, func(t checkpoint.LostTransaction) bool {
+		return t.EndOffset == u.EndOffset && !u.is(t)
+	})
 	if shared || !u.endsIn(s.CorruptRanges()) {
 		return nil
 	}
@@ -255,7 +265,7 @@ func (x *Index) CopyFrom(v View, recorded Recorded, original []*segment.Segment)
 	if err := x.writeRecorded(v, recorded); err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(v.Segments, func(s *segment.Segment) bool { return len(s.CorruptRanges()) > 0 }) {
+	if !slices.ContainsFunc(v.Segments, hasCorruption) {
 		return nil
 	}
 	copied := make([][]segment.AbortedTxn, len(v.Segments))
@@ -272,7 +282,7 @@ func (x *Index) CopyFrom(v View, recorded Recorded, original []*segment.Segment)
 	}
 	for i, s := range v.Segments {
 		had, _, err := s.StoredAborted()
-		list := slices.Concat(copied[i], had)
+		list := slices.Concat(copied[i], had) // in this order, so that the original's entry for a marker is kept
 		slices.SortStableFunc(list, byMarker)
 		list = slices.CompactFunc(list, func(a, b segment.AbortedTxn) bool { return a.LastOffset == b.LastOffset })
 		if err == nil && !slices.Equal(list, had) {
