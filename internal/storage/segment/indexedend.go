@@ -124,7 +124,10 @@ func (w *IndexedEnds) pass(l Located) {
 	last := l.Batch.LastOffset()
 	for ; len(w.offsets) > 1 && int64(w.offsets[0].position) < w.position; w.offsets = w.offsets[1:] {
 		e := w.offsets[0]
-		w.offsetsFit = w.offsetsFit || int64(e.position) == l.Position && w.base+int64(e.offset) >= w.next
+		// Older versions of Kafka index other offsets than the last one; see offsetEntry.
+		if int64(e.position) == l.Position && w.base+int64(e.offset) >= w.next {
+			w.offsetsFit = true
+		}
 	}
 	for ; len(w.times) > 1 && w.base+int64(w.times[0].offset) <= last; w.times = w.times[1:] {
 		w.timesFit = w.timesFit || w.times[0].timestamp == l.Batch.MaxTimestamp()
@@ -134,21 +137,47 @@ func (w *IndexedEnds) pass(l Located) {
 
 // end applies the rules of IndexedEnd after walk has read the whole file.
 func (w *IndexedEnds) end(size, bound int64) int64 {
-	offset, time := w.offset(w.next), w.time(w.next)
-	if offset > bound || offset > 0 && (int64(w.offsets[0].position) < w.position || w.base+int64(w.offsets[0].offset) < w.next) {
-		offset = 0
-	}
-	if time > bound || time > 0 && w.times[0].timestamp <= w.largest {
-		time = 0
-	}
-	if w.position < size || bound < math.MaxInt64 && w.position > 0 || offset > 0 && time > 0 {
-		return max(offset, time)
-	}
-	if offset > 0 && w.offsetsFit {
-		return offset
-	}
-	if time > 0 && w.timesFit {
-		return time
+	byOffsets := w.offsetIndexEnd(bound)
+	byTimes := w.timeIndexEnd(bound)
+
+	endsInCorruptBytes := w.position < size
+	precedesNextSegment := bound < math.MaxInt64 && w.position > 0
+	indexesAgree := byOffsets > 0 && byTimes > 0
+	switch {
+	case endsInCorruptBytes, precedesNextSegment, indexesAgree:
+		return max(byOffsets, byTimes)
+	case byOffsets > 0 && w.offsetsFit: // the match shows that the index belongs to this log
+		return byOffsets
+	case byTimes > 0 && w.timesFit:
+		return byTimes
 	}
 	return 0
+}
+
+// offsetIndexEnd returns the offset after the last entry of the offset index, or 0 unless all entries that walk has
+// left are beyond the valid batches and below bound.
+func (w *IndexedEnds) offsetIndexEnd(bound int64) int64 {
+	end := w.offset(w.next)
+	if end == 0 || end > bound {
+		return 0
+	}
+	first := w.offsets[0] // the entries are in order, so the first one decides for all
+	positionBeyond := int64(first.position) >= w.position
+	offsetBeyond := w.base+int64(first.offset) >= w.next
+	if !positionBeyond || !offsetBeyond { // a bit flip can move one field, but not both
+		return 0
+	}
+	return end
+}
+
+// timeIndexEnd is offsetIndexEnd for the time index.
+func (w *IndexedEnds) timeIndexEnd(bound int64) int64 {
+	end := w.time(w.next)
+	if end == 0 || end > bound {
+		return 0
+	}
+	if w.times[0].timestamp <= w.largest { // the entry of a lost batch would have a new largest timestamp
+		return 0
+	}
+	return end
 }

@@ -13,7 +13,9 @@ var ErrEndLost = errors.New("batches are missing at the end of the segment")
 // ok is false if nothing is lost or the end is already quarantined.
 func (s *Segment) LostEnd() (d Damage, ok bool, err error) {
 	g := s.health.scope.Load()
-	if list := s.CorruptRanges(); g == nil || len(list) > 0 && list[len(list)-1].end() >= s.Size() {
+	list := s.CorruptRanges()
+	endQuarantined := len(list) > 0 && list[len(list)-1].end() >= s.Size()
+	if g == nil || endQuarantined {
 		return Damage{}, false, nil
 	}
 	next, err := s.NextOffset()
@@ -29,8 +31,11 @@ func (s *Segment) LostEnd() (d Damage, ok bool, err error) {
 // indexedPastEnd reports whether any of the three indexes has an entry for an offset in [next, bound).
 func (s *Segment) indexedPastEnd(next, bound int64) (bool, error) {
 	list, _, err := s.StoredAborted()
-	if err != nil || slices.ContainsFunc(list, func(a AbortedTxn) bool { return a.LastOffset >= next && a.LastOffset < bound }) {
-		return err == nil, err
+	if err != nil {
+		return false, err
+	}
+	if slices.ContainsFunc(list, func(a AbortedTxn) bool { return a.LastOffset >= next && a.LastOffset < bound }) {
+		return true, nil
 	}
 	end, err := s.IndexedEnd(next, bound)
 	return end > 0, err

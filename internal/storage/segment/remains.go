@@ -31,9 +31,9 @@ type Remains struct {
 func (s *Segment) InspectCorruptRange(d Damage) (Remains, error) {
 	offsets := d.End - d.First
 	switch {
-	case offsets <= 0:
+	case offsets <= 0: // a marker takes an offset
 		return Remains{}, nil
-	case d.Size == 0:
+	case d.Size == 0: // the bytes are missing, so their size is unknown
 		return Remains{Marker: true, MayHaveRecords: offsets > 1}, nil
 	case d.Size < markerMin && d.end() >= s.size.Load(): // the file was truncated, so the range may have been larger
 		return Remains{Marker: true, MayHaveRecords: offsets > 1}, nil
@@ -63,7 +63,7 @@ func unknownRemains(d Damage, b record.Batch) Remains {
 		return Remains{}
 	case offsets == 1:
 		return Remains{Marker: d.Size <= markerMax}
-	case b != nil && isOneBatch(b, d):
+	case b != nil && isOneBatch(b, d): // a batch with several offsets is no marker
 		return Remains{}
 	}
 	return Remains{Marker: true, MayHaveRecords: d.Size >= markerMin+record.HeaderSize}
@@ -72,7 +72,7 @@ func unknownRemains(d Damage, b record.Batch) Remains {
 // isOneBatch reports whether the header in b describes a single v2 batch that covers exactly the range d.
 func isOneBatch(b record.Batch, d Damage) bool {
 	length := int64(int32(binary.BigEndian.Uint32(b[8:])))
-	return length+record.LogOverhead == d.Size && b.BaseOffset() == d.First && b[16] == 2
+	return length+record.LogOverhead == d.Size && b.BaseOffset() == d.First && b[magicAt] == 2
 }
 
 // reconstruct returns the batch that the corrupt bytes b originally were, or nil. It restores the base offset, length
@@ -82,14 +82,14 @@ func reconstruct(b record.Batch, d Damage) record.Batch {
 	b = append(record.Batch(nil), b...)
 	binary.BigEndian.PutUint64(b, uint64(d.First))
 	binary.BigEndian.PutUint32(b[8:], uint32(d.Size-record.LogOverhead))
-	b[16] = 2
+	b[magicAt] = 2
 	if isWhole(b, d) {
 		return b
 	}
 	if d.Size < markerMin || d.Size > markerMax {
 		return nil
 	}
-	for bit := 17 * 8; bit < 8*len(b); bit++ {
+	for bit := (magicAt + 1) * 8; bit < 8*len(b); bit++ { // the checksum and all that it covers
 		b[bit/8] ^= 1 << (bit % 8)
 		if isWhole(b, d) {
 			return b
@@ -100,5 +100,5 @@ func reconstruct(b record.Batch, d Damage) record.Batch {
 }
 
 func isWhole(b record.Batch, d Damage) bool {
-	return crc32c.Checksum(b[21:]) == b.CRC() && b.NextOffset() == d.End && b.Verify() == nil
+	return crc32c.Checksum(b[checksummedAt:]) == b.CRC() && b.NextOffset() == d.End && b.Verify() == nil
 }

@@ -37,8 +37,8 @@ const (
 
 // LooksUnwritten reports whether the first batch of a corrupt range looks like a write that did not reach the disk
 // completely: the file ends within it or with bytes that are no batch, or its start, its end or a whole sector consists
-// of zeros. Records can contain zeros too, so the result is false if a bit flip before the zeros at the end explains the
-// corruption.
+// of zeros. Records can contain zeros too, so the result is false if a bit flip before the zeros at the end explains
+// the corruption.
 func (s *Segment) LooksUnwritten(d Damage, doubt Doubt) (bool, error) {
 	endsFile := d.end() >= s.size.Load()
 	if d.Size <= magicAt {
@@ -55,7 +55,8 @@ func (s *Segment) LooksUnwritten(d Damage, doubt Doubt) (bool, error) {
 	}
 	size := record.LogOverhead + int64(binary.BigEndian.Uint32(b[8:]))
 	if d.Size < record.HeaderSize {
-		return endsFile && (size != d.Size || b[magicAt] >= 2), nil // a whole message of an older format can be this small
+		wholeOldMessage := size == d.Size && b[magicAt] < 2 // only formats v0 and v1 can be this small
+		return endsFile && !wholeOldMessage, nil
 	}
 	if startsUnwritten(b, d, doubt) || allZero(b[magicAt:]) {
 		return true, nil
@@ -76,21 +77,33 @@ func (s *Segment) LooksUnwritten(d Damage, doubt Doubt) (bool, error) {
 	case size > d.Size:
 		return endsFile, nil
 	}
-	written := size
-	if doubt == AssumeTorn {
-		written = int64(len(bytes.TrimRight(b[:size], "\x00")))
-	} else if last := size - (d.Position+size)%sectorSize; last > 0 {
-		sector := b[last:min(last+sectorSize, int64(len(b)))]
-		if (endsFile || len(sector) == sectorSize) && allZero(sector) {
-			written = last
-		}
-	}
+	written := writtenSize(b, size, d.Position, endsFile, doubt)
 	b = b[:size]
-	return (endsUnwritten(b) || hasZeroSector(b, d.Position, doubt)) && !hasFlip(b, int(written)), nil
+	zerosExplainIt := endsUnwritten(b) || hasZeroSector(b, d.Position, doubt)
+	return zerosExplainIt && !hasFlip(b, int(written)), nil
 }
 
-// startsUnwritten reports whether a header starts with zeros where bits should be set. With AssumeFlipped, the zeros must
-// fill its first sector and replace at least two bits.
+// writtenSize returns how many bytes of a batch precede the zeros that a torn write may have left at its end. b holds
+// the corrupt range, which is at position in its file and starts with the size bytes of the batch.
+func writtenSize(b []byte, size, position int64, endsFile bool, doubt Doubt) int64 {
+	if doubt == AssumeTorn {
+		return int64(len(bytes.TrimRight(b[:size], "\x00")))
+	}
+	lastSector := size - (position+size)%sectorSize
+	if lastSector <= 0 {
+		return size
+	}
+	// An unwritten sector has zeros after the batch too, so all of it must be in the corrupt range.
+	sector := b[lastSector:min(lastSector+sectorSize, int64(len(b)))]
+	wholeSector := endsFile || len(sector) == sectorSize
+	if wholeSector && allZero(sector) {
+		return lastSector
+	}
+	return size
+}
+
+// startsUnwritten reports whether a header starts with zeros where bits should be set. With AssumeFlipped, the zeros
+// must fill its first sector and replace at least two bits.
 func startsUnwritten(head []byte, d Damage, doubt Doubt) bool {
 	var want [magicAt + 1]byte
 	binary.BigEndian.PutUint64(want[:], uint64(d.First))
@@ -100,11 +113,12 @@ func startsUnwritten(head []byte, d Damage, doubt Doubt) bool {
 	}
 	binary.BigEndian.PutUint32(want[8:], uint32(d.Size-record.LogOverhead))
 	want[magicAt] = 2
-	n, missing := min(sectorSize-d.Position%sectorSize, int64(len(want))), 0
+	n := min(sectorSize-d.Position%sectorSize, int64(len(want)))
+	missing := 0
 	for _, c := range want[:n] {
 		missing += bits.OnesCount8(c)
 	}
-	return missing > 1 && allZero(head[:n])
+	return missing > 1 && allZero(head[:n]) // a bit flip would explain a single missing bit
 }
 
 // endsUnwritten reports whether other bytes in place of the zeros at the end of b would make its checksum correct. That
@@ -133,15 +147,22 @@ func hasZeroSector(b []byte, position int64, doubt Doubt) bool {
 	return false
 }
 
-// hasFlip reports whether the checksum of b is correct except for at most one bit, or one byte that is not zero now, among
-// its first n bytes.
+// hasFlip reports whether the checksum of b is correct except for at most one bit, or one byte that is not zero now,
+// among its first n bytes.
 func hasFlip(b record.Batch, n int) bool {
 	s := syndrome(b)
-	if bits.OnesCount32(s) <= 1 {
+	if bits.OnesCount32(s) <= 1 { // the flip is in the stored checksum, if there is one
 		return true
 	}
 	for i := len(b) - 1; i >= checksummedAt; i-- {
-		if s = unshift(s); i < n && s <= 0xff && (bits.OnesCount32(s) == 1 || b[i] != 0 && len(b) <= maxByteSearch) {
+		s = unshift(s)
+		explainedByThisByte := i < n && s <= 0xff
+		if !explainedByThisByte {
+			continue
+		}
+		oneBit := bits.OnesCount32(s) == 1
+		oneByte := b[i] != 0 && len(b) <= maxByteSearch // a zero may be unwritten instead of changed
+		if oneBit || oneByte {
 			return true
 		}
 	}
