@@ -94,7 +94,9 @@ func (c *checker) batch(l Located) error {
 	if err == nil {
 		err = fitsBase(b.LastOffset(), c.s.base)
 	}
-	if err == nil && (b.LastOffset() <= c.last || b.Magic() == 2 && b.BaseOffset() <= c.last) {
+	// Only format v2 has the first offset in its header.
+	overlapsPrevious := b.LastOffset() <= c.last || b.Magic() == 2 && b.BaseOffset() <= c.last
+	if err == nil && overlapsPrevious {
 		err = fmt.Errorf("offsets %d-%d do not come after %d", b.BaseOffset(), b.LastOffset(), c.last)
 	}
 	if err != nil {
@@ -135,7 +137,8 @@ func (c *checker) timeEntries(b record.Batch) error {
 		c.times = c.times[timeEntrySize:]
 		if b.Magic() > 0 && (e.timestamp != b.MaxTimestamp() || e.timestamp != c.max) {
 			return c.badEntry(TimeIndexFile, int64(e.offset),
-				"timestamp %d does not match the batch's maximum %d or the segment's maximum so far %d", e.timestamp, b.MaxTimestamp(), c.max)
+				"timestamp %d does not match the batch's maximum %d or the segment's maximum so far %d",
+				e.timestamp, b.MaxTimestamp(), c.max)
 		}
 	}
 	return nil

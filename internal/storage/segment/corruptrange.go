@@ -22,7 +22,15 @@ func (d Damage) String() string {
 
 // frame describes the range as a pseudo-batch with the lost offsets, so that header scans can step over it.
 func (d Damage) frame() frame {
-	return frame{position: d.Position, size: int(d.Size), base: d.First, last: d.End - 1, maxTimestamp: -1, leaderEpoch: -1, corrupt: true}
+	return frame{
+		position:     d.Position,
+		size:         int(d.Size),
+		base:         d.First,
+		last:         d.End - 1,
+		maxTimestamp: -1,
+		leaderEpoch:  -1,
+		corrupt:      true,
+	}
 }
 
 // A corruptRanges is an immutable list of disjoint ranges, sorted by position.

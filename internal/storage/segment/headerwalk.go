@@ -32,16 +32,19 @@ func (p *verifier) walkFrom(f frame) headerWalk {
 // advance moves to the next batch. If there is none in order, it sets end and returns false.
 func (w *headerWalk) advance() bool {
 	f, err := w.p.peek(w.batch.end())
-	if isBadFrame(err) || err == nil && (f.base <= w.batch.last || f.last >= w.p.bound) {
+	inOrder := f.base > w.batch.last && f.last < w.p.bound
+	if isBadFrame(err) || err == nil && !inOrder {
 		err = errOutOfOrder
 	}
 	if err != nil {
 		w.end = err
 		return false
 	}
-	w.batch, w.gap = f, f.base-w.batch.last-1
+	w.gap = f.base - w.batch.last - 1
+	w.batch = f
 	if w.entry.position < f.position {
-		w.passed, w.entry = w.entry, w.p.entryFrom(f.position)
+		w.passed = w.entry
+		w.entry = w.p.entryFrom(f.position)
 	}
 	return true
 }

@@ -49,7 +49,9 @@ func (h *health) enableQuarantine(end, bound int64) {
 // was one.
 func (h *health) setLocked(files *fileSet, list []Damage) (found bool) {
 	old := h.list()
-	if pinned := h.mu.pinned; pinned.Size > 0 && (len(list) == 0 || list[len(list)-1].end() <= pinned.Position) {
+	pinned := h.mu.pinned
+	endsBeforePinned := len(list) == 0 || list[len(list)-1].end() <= pinned.Position
+	if pinned.Size > 0 && endsBeforePinned {
 		list = append(slices.Clip(list), pinned)
 	}
 	if len(list) == 0 {
@@ -78,7 +80,9 @@ func (h *health) truncateLocked(files *fileSet, position, offset int64) {
 	var kept []Damage
 	for _, d := range h.list() {
 		d.End = min(d.End, offset)
-		if d.Size > 0 && d.end() <= position || d.Size == 0 && d.First < d.End && d.Position <= position {
+		bytesRemain := d.Size > 0 && d.end() <= position
+		lossRemains := d.Size == 0 && d.First < d.End && d.Position <= position
+		if bytesRemain || lossRemains {
 			kept = append(kept, d)
 		}
 	}
@@ -141,15 +145,17 @@ func (h *health) truncate(files *fileSet, position, offset int64) {
 	defer h.mu.Unlock()
 	h.truncateLocked(files, position, offset)
 	if g := h.scope.Load(); g != nil {
+		// The scope must exclude later appends, which need no verification and may have any higher offset.
 		h.scope.Store(&verifyScope{end: min(g.end, position), bound: min(g.bound, offset)})
 	}
 	if d := h.progress.Load(); d != nil {
-		h.progress.Store(&verifyProgress{slices.DeleteFunc(slices.Clone(d.verified), func(sp span) bool { return sp.to.position > position })})
+		kept := slices.DeleteFunc(slices.Clone(d.verified), func(sp span) bool { return sp.to.position > position })
+		h.progress.Store(&verifyProgress{kept})
 	}
 }
 
-// PinLastRange keeps the corrupt range at the end of the file quarantined, even if a verification finds its batch valid. That is
-// for a header field that has no checksum, and that other files contradict.
+// PinLastRange keeps the corrupt range at the end of the file quarantined, even if a verification finds its batch
+// valid. That is for a header field that has no checksum, and that other files contradict.
 func (s *Segment) PinLastRange() {
 	h := &s.health
 	h.mu.Lock()

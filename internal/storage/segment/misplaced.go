@@ -53,7 +53,8 @@ func (p *verifier) afterMisplaced(first frame) (frame, error) {
 	if l.misplaced {
 		return l.after.frame, nil
 	}
-	if l.end != errOutOfOrder || l.batch.position == first.position { // overlapsNext and hasSuspectBase check one batch
+	singleBatch := l.batch.position == first.position // overlapsNext and hasSuspectBase check that case
+	if l.end != errOutOfOrder || singleBatch {
 		return frame{}, ErrNotFound
 	}
 	if l.after == nil {
@@ -63,25 +64,29 @@ func (p *verifier) afterMisplaced(first frame) (frame, error) {
 		}
 		l.after = &c
 	}
-	switch c := l.after; {
-	case c.base <= p.next:
+	c := l.after
+	duplicatesFillGap := c.duplicates == first.base-p.next
+	switch {
+	case c.base <= p.next: // there is no continuation, or it leaves no offsets for overwritten batches
 		return frame{}, ErrNotFound
 	case c.last < first.base: // two batches must agree, because a single base offset may be corrupt
 		second, err := p.r.frameAt(c.end())
-		if isBadFrame(err) || err == nil && (second.base <= c.last || second.base > first.base) {
+		continuesInGap := c.last < second.base && second.base <= first.base
+		if isBadFrame(err) || err == nil && !continuesInGap {
 			return frame{}, ErrNotFound
 		}
 		l.misplaced = err == nil
 		return c.frame, err
-	case l.indexed < first.position && (c.indexed || c.duplicates == first.base-p.next):
+	case l.indexed >= first.position: // the index confirms the batches where they are
+	case c.indexed, duplicatesFillGap:
 		l.misplaced = true
 		return c.frame, nil
 	}
 	return frame{}, ErrNotFound
 }
 
-// lookAhead follows the headers from first until a batch fits its index entry. Because the index may have been built from
-// misplaced batches, it also passes as many offsets as the gap before first has, within misplacedBytesMax.
+// lookAhead follows the headers from first until a batch fits its index entry. Because the index may have been built
+// from misplaced batches, it also passes as many offsets as the gap before first has, within misplacedBytesMax.
 func (p *verifier) lookAhead(first frame) *lookahead {
 	l := p.lookahead
 	if l == nil || first.position < l.first.position || first.position > l.batch.position {
@@ -93,7 +98,8 @@ func (p *verifier) lookAhead(first frame) *lookahead {
 			l.indexed = l.batch.position
 		}
 		near := l.batch.base-first.base < first.base-p.next && l.batch.position-first.position < misplacedBytesMax
-		if !near && (l.indexed >= first.position || p.loadOffsets == nil) {
+		awaitsEntry := l.indexed < first.position && p.loadOffsets != nil
+		if !near && !awaitsEntry {
 			break
 		}
 	}
@@ -142,8 +148,8 @@ func (l *lookahead) hasCopyOf(f frame) (bool, error) {
 	return w.batch == f, w.ioError()
 }
 
-// afterShifted detects a misdirected write that has put earlier batches at the reader's position, and overlaps its source.
-// Only its start is out of order. The rest begins with first, and ends at what seems to be a compaction gap:
+// afterShifted detects a misdirected write that has put earlier batches at the reader's position, and overlaps its
+// source. Only its start is out of order. The rest begins with first, and ends at what seems to be a compaction gap:
 //
 //	+--------+--------+--------+--------+--------+
 //	| 10..19 | 10..19 | 20..29 | 30..39 | 50..59 |   quarantined: offsets [20,50)
@@ -161,7 +167,8 @@ func (p *verifier) afterShifted(first frame) (frame, error) {
 	}
 	several := start.end() != first.position // otherwise only the base offset of one batch may be corrupt
 	shifted := first.base == p.next || several && first.base == start.base
-	if !shifted && (!several || start.base >= p.next) {
+	startsWithEarlierBatches := several && start.base < p.next
+	if !shifted && !startsWithEarlierBatches {
 		return frame{}, ErrNotFound
 	}
 	var result frame // the batch after the last gap
@@ -170,13 +177,16 @@ func (p *verifier) afterShifted(first frame) (frame, error) {
 	for !w.matchesEntry() && w.advance() {
 		shifted = shifted || w.indexedEarlier()
 		if w.gap > 0 {
-			result, missing = w.batch, missing+w.gap
+			result = w.batch
+			missing += w.gap
 		}
 	}
 	if err := w.ioError(); err != nil {
 		return frame{}, err
 	}
-	if shifted && missing > 0 && (w.matchesEntry() || missing == p.next-start.base) {
+	repeated := p.next - start.base // the copy has overwritten as many offsets as it repeats
+	confirmed := w.matchesEntry() || missing == repeated
+	if shifted && missing > 0 && confirmed {
 		return result, nil
 	}
 	return frame{}, ErrNotFound
@@ -184,8 +194,12 @@ func (p *verifier) afterShifted(first frame) (frame, error) {
 
 // validAfter returns the first valid batch after last, which may be partly overwritten, without advancing the verifier.
 func (p *verifier) validAfter(last frame) (frame, error) {
-	position, budget := p.r.position, p.budget
-	defer func() { p.r.position, p.budget = position, budget }()
+	position := p.r.position
+	budget := p.budget
+	defer func() {
+		p.r.position = position
+		p.budget = budget
+	}()
 	p.r.position = last.position
 	f, err := p.candidate(last.end())
 	if err != ErrNotFound {

@@ -12,8 +12,8 @@ func (s *Segment) EnableQuarantine(bound int64) {
 }
 
 // Scrub verifies the whole segment, quarantines corrupt ranges, and reports whether it found a new one. If pace is not
-// nil, it is called with the size of each read beforehand; it may sleep, or return an error to stop the scrub. No lock is
-// held meanwhile.
+// nil, it is called with the size of each read beforehand; it may sleep, or return an error to stop the scrub. No lock
+// is held meanwhile.
 func (s *Segment) Scrub(pace func(bytes int) error) (found bool, err error) {
 	f, err := s.log.acquire()
 	if err != nil {
@@ -27,7 +27,8 @@ func (s *Segment) Scrub(pace func(bytes int) error) (found bool, err error) {
 // preceding index entry to size bytes after the start of that batch, unless they are already verified.
 func (s *Segment) verifiedFrame(f *openFile, start int64, size int) (frame, error) {
 	for {
-		g, p := s.health.scope.Load(), s.health.progress.Load()
+		g := s.health.scope.Load()
+		p := s.health.progress.Load()
 		if g == nil || p == nil || start >= g.bound {
 			return s.locate(f, start, 0)
 		}
@@ -43,14 +44,14 @@ func (s *Segment) verifyRead(f *openFile, g *verifyScope, p *verifyProgress, sta
 	var from *boundary
 	known, ok := p.find(g, start)
 	switch {
-	case ok && start == known.to.offset && known.to.position < g.end:
+	case ok && start == known.to.offset && known.to.position < g.end: // a sequential reader needs no index entry
 		from = &known.to
 	case ok:
 		fr, err := s.locate(f, start, 0)
 		if err == nil && known.covers(g, fr, size) {
 			return fr, nil
 		}
-		if err == nil && known.covers(g, fr, 0) {
+		if err == nil && known.covers(g, fr, 0) { // only the end of the read is unverified
 			_, err = s.verifyAt(f, g, &known.to, start, int64(size)-(known.to.position-fr.position), nil)
 			return fr, err
 		}
@@ -60,8 +61,9 @@ func (s *Segment) verifyRead(f *openFile, g *verifyScope, p *verifyProgress, sta
 		return frame{}, err
 	}
 	fr, err := s.locate(f, start, 0)
-	misled := err == nil && !sp.covers(g, fr, size) || err == ErrNotFound && start < sp.to.offset
-	if !misled {
+	foundUnverified := err == nil && !sp.covers(g, fr, size)
+	missedVerified := err == ErrNotFound && start < sp.to.offset
+	if !foundUnverified && !missedVerified {
 		return fr, err
 	}
 	// The lookup contradicts the verified batches, so there is corruption at an unknown place.
@@ -71,9 +73,9 @@ func (s *Segment) verifyRead(f *openFile, g *verifyScope, p *verifyProgress, sta
 	return s.locate(f, start, 0)
 }
 
-// quarantineNear verifies the batches from the index entry before offset to the batch with that offset, even if they were
-// verified before. It reports whether the quarantined ranges now differ from seen. An I/O error counts as no finding,
-// because the caller is already handling an error. The caller must not hold Segment.index.
+// quarantineNear verifies the batches from the index entry before offset to the batch with that offset, even if they
+// were verified before. It reports whether the quarantined ranges now differ from seen. An I/O error counts as no
+// finding, because the caller is already handling an error. The caller must not hold Segment.index.
 func (s *Segment) quarantineNear(f *openFile, offset int64, seen *corruptRanges) bool {
 	for g := s.health.scope.Load(); g != nil; g = s.health.scope.Load() {
 		_, err := s.verifyAt(f, g, nil, offset, 0, nil)

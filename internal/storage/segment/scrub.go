@@ -46,7 +46,8 @@ func (s *Segment) ScrubPart(c *ScrubCursor, size int64, pace func(bytes int) err
 		return false, err
 	}
 	if s.health.quarantine.Load() != seen {
-		// Cached pages may differ from the disk. A verification that read them would lift the quarantine without a repair.
+		// Cached pages may differ from the disk. A verification that read them would lift the quarantine without a
+		// repair.
 		pagecache.Evict(file, 0, 0)
 	}
 	s.maybeQueueStaleTimeIndex()

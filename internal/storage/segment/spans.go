@@ -2,7 +2,10 @@ package segment
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // A boundary is a position at which a verification can begin, and the smallest offset that the batch there may have.
@@ -15,14 +18,16 @@ func (sp span) size() int64 { return sp.to.position - sp.from.position }
 
 // covers reports whether the span includes the part of the scope that a read of size bytes from batch fr returns.
 func (sp span) covers(g *verifyScope, fr frame, size int) bool {
-	return fr.position >= sp.from.position && (sp.to.position >= g.end || sp.to.position-fr.position >= int64(max(size, fr.size)))
+	coversStart := fr.position >= sp.from.position
+	coversEnd := sp.to.position >= g.end || sp.to.position-fr.position >= int64(max(size, fr.size))
+	return coversStart && coversEnd
 }
 
 // spansMax limits the spans of one segment. Forgetting a span only causes its bytes to be verified again.
 const spansMax = 16
 
-// A verifyProgress lists spans that neither overlap nor touch. All other bytes in the verifyScope count as unverified. It
-// is immutable.
+// A verifyProgress lists spans that neither overlap nor touch. All other bytes in the verifyScope count as unverified.
+// It is immutable.
 type verifyProgress struct{ verified []span }
 
 // find returns the span that contains offset or ends at it. A span at the end of the scope also counts for all later
@@ -62,5 +67,19 @@ func (p *verifyProgress) with(added span, end int64) *verifyProgress {
 		smallest := slices.MinFunc(others, func(a, b span) int { return cmp.Compare(a.size(), b.size()) })
 		others = slices.DeleteFunc(others, func(sp span) bool { return sp == smallest })
 	}
+	if invariant.Enabled() {
+		invariant.Assert(added.checkApartFrom(others))
+	}
 	return &verifyProgress{append(others, added)}
+}
+
+// checkApartFrom checks that sp neither overlaps nor touches another span. Such spans would never be merged, so the
+// segment would never count as verified.
+func (sp span) checkApartFrom(others []span) error {
+	for _, other := range others {
+		if other.to.position >= sp.from.position && other.from.position <= sp.to.position {
+			return fmt.Errorf("verified span %+v touches %+v", sp, other)
+		}
+	}
+	return nil
 }

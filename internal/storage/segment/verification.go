@@ -10,8 +10,8 @@ import (
 // errStale means that the scope or the quarantined ranges have changed during a verification, which must be repeated.
 var errStale = errors.New("segment changed during its verification")
 
-// A verification verifies a part of a .log file. It reads without a lock, and takes health.mu only to publish its result.
-// Two verifications of the same bytes therefore both do the work, but neither waits for the other.
+// A verification verifies a part of a .log file. It reads without a lock, and takes health.mu only to publish its
+// result. Two verifications of the same bytes therefore both do the work, but neither waits for the other.
 type verification struct {
 	*verifier
 	health *health
@@ -24,13 +24,15 @@ func (h *health) begin(files *fileSet, f *openFile, g *verifyScope, pace func(in
 	p := newVerifier(files, f, g.end, g.bound)
 	p.r.pace = pace
 	p.loadOffsets = h.segment.uncheckedOffsets
-	return verification{p, h, g, h.quarantine.Load()}
+	return verification{verifier: p, health: h, scope: g, seen: h.quarantine.Load()}
 }
 
 func (v verification) at() boundary { return boundary{v.r.position, v.next} }
 
 func (v verification) seek(b boundary) {
-	v.r.position, v.r.last, v.next = b.position, b.offset-1, b.offset
+	v.r.position = b.position
+	v.r.last = b.offset - 1
+	v.next = b.offset
 }
 
 // within returns the quarantined range that the current position would split.
@@ -42,8 +44,8 @@ func (v verification) within() (Damage, bool) {
 	return d, ok && d.Position < v.r.position
 }
 
-// run verifies up to the first batch or corrupt range that reaches offset, and at least size bytes from the start of that.
-// It publishes the result, and reports whether it found a new corrupt range.
+// run verifies up to the first batch or corrupt range that reaches offset, and at least size bytes from the start of
+// that. It publishes the result, and reports whether it found a new corrupt range.
 func (v verification) run(offset, size int64) (sp span, found bool, err error) {
 	if d, ok := v.within(); ok {
 		v.seek(boundary{d.Position, d.First})
@@ -63,7 +65,7 @@ func (v verification) run(offset, size int64) (sp span, found bool, err error) {
 		if err != nil {
 			return span{}, false, err
 		}
-		if v.tail {
+		if v.tail { // no later batch limits the lost offsets
 			d.End = max(d.First, v.bound)
 		}
 		if d.Size > 0 {
@@ -71,7 +73,7 @@ func (v verification) run(offset, size int64) (sp span, found bool, err error) {
 		} else {
 			largest = max(largest, l.Batch.MaxTimestamp())
 		}
-		_, splits := v.within()
+		_, splits := v.within() // stopping here would publish only a part of a known range
 		if v.next <= offset {
 			start = v.r.position
 		} else if v.r.position-start >= size && !splits {
@@ -98,7 +100,8 @@ func (v verification) publish(sp span, list []Damage) (found bool, err error) {
 	if !slices.EqualFunc(list, h.list(), sameRange) {
 		found = h.setLocked(v.r.files, list)
 	}
-	h.progress.Store(h.progress.Load().with(sp, v.scope.end)) // last, so that a reader who sees it also sees the ranges
+	// This is stored last, so that a reader who sees it also sees the ranges.
+	h.progress.Store(h.progress.Load().with(sp, v.scope.end))
 	return found, nil
 }
 
@@ -107,9 +110,11 @@ func (v verification) publish(sp span, list []Damage) (found bool, err error) {
 func replaceRanges(known []Damage, sp span, found []Damage) (list []Damage) {
 	for _, d := range known {
 		for len(found) > 0 && found[0].Position < d.Position {
-			list, found = append(list, found[0]), found[1:]
+			list = append(list, found[0])
+			found = found[1:]
 		}
-		if d.Size == 0 || d.Position < sp.from.position || d.Position >= sp.to.position {
+		verifiedAgain := sp.from.position <= d.Position && d.Position < sp.to.position
+		if d.Size == 0 || !verifiedAgain {
 			list = append(list, d)
 		}
 	}
@@ -117,11 +122,13 @@ func replaceRanges(known []Damage, sp span, found []Damage) (list []Damage) {
 }
 
 func sameRange(a, b Damage) bool {
-	return a.Position == b.Position && a.Size == b.Size && a.First == b.First && a.End == b.End
+	sameBytes := a.Position == b.Position && a.Size == b.Size
+	sameOffsets := a.First == b.First && a.End == b.End
+	return sameBytes && sameOffsets
 }
 
-// verifyAll verifies every byte in the scope, replaces the list of quarantined ranges, and reports whether a new one was
-// found during the call. It does nothing if quarantine is off. It works without the indexes.
+// verifyAll verifies every byte in the scope, replaces the list of quarantined ranges, and reports whether a new one
+// was found during the call. It does nothing if quarantine is off. It works without the indexes.
 func (h *health) verifyAll(files *fileSet, f *openFile, pace func(int) error) (found bool, err error) {
 	known := len(h.list())
 	for g := h.scope.Load(); g != nil; g = h.scope.Load() {
@@ -135,9 +142,11 @@ func (h *health) verifyAll(files *fileSet, f *openFile, pace func(int) error) (f
 	return false, nil
 }
 
-// verifyAt verifies the batch with an offset and size bytes from its start; see verification.run. It begins at from, which
-// must be a boundary of scope g, or near an index entry if from is nil.
-func (s *Segment) verifyAt(f *openFile, g *verifyScope, from *boundary, offset, size int64, pace func(int) error) (span, error) {
+// verifyAt verifies the batch with an offset and size bytes from its start; see verification.run. It begins at from,
+// which must be a boundary of scope g, or near an index entry if from is nil.
+func (s *Segment) verifyAt(
+	f *openFile, g *verifyScope, from *boundary, offset, size int64, pace func(int) error,
+) (span, error) {
 	v := s.health.begin(&s.files, f, g, pace)
 	defer v.release()
 	if from == nil {
@@ -176,9 +185,9 @@ func (s *Segment) boundaryBefore(v verification, offset int64) (boundary, error)
 	return boundary{0, s.base}, nil
 }
 
-// preferExact handles a boundary that is after the position of its index entry. Kafka up to 4.0 wrote such entries, but a
-// misdirected write may also have shifted the batches, which shows only at its start. So preferExact returns an earlier
-// boundary with an exact entry if it finds one within misplacedBytesMax, and otherwise b.
+// preferExact handles a boundary that is after the position of its index entry. Kafka up to 4.0 wrote such entries, but
+// a misdirected write may also have shifted the batches, which shows only at its start. So preferExact returns an
+// earlier boundary with an exact entry if it finds one within misplacedBytesMax, and otherwise b.
 func (v verification) preferExact(b boundary) (boundary, error) {
 	for distance := int64(blockSize); distance <= misplacedBytesMax; distance *= 4 {
 		if distance >= b.position {
@@ -220,12 +229,15 @@ func (v verification) confirm(position, entry int64) (b boundary, ok bool, err e
 		switch {
 		case err != nil || first < max(next, v.r.files.base) || last >= v.bound:
 			return b, false, nil
-		case first == next && next > entry:
+		case first == next && next > entry: // this batch starts where the one with the entry's offset ends
 			return b, true, nil
-		case first > entry || following.offset >= 0 && l.Position >= following.position:
+		case first > entry: // no batch contains the entry's offset
+			return b, false, nil
+		case following.offset >= 0 && l.Position >= following.position: // the index has later offsets here
 			return b, false, nil
 		}
-		b, next = boundary{l.Position, first}, last+1
+		b = boundary{l.Position, first}
+		next = last + 1
 		if last == entry {
 			return b, true, nil
 		}

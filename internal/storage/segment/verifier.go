@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"hash"
 	"hash/crc32"
 	"io"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/crc32c"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // A verifier reads and verifies every batch of a file. A batch is valid if its framing and checksum are correct and its
@@ -40,8 +42,8 @@ type verifier struct {
 	// bytes that resemble long batches would take quadratic time.
 	budget int64
 
-	// loadOffsets returns the offset index, which shows how far to look for misplaced batches. If it is nil, the verifier
-	// looks no further than misplacedBytesMax.
+	// loadOffsets returns the offset index, which shows how far to look for misplaced batches. If it is nil, the
+	// verifier looks no further than misplacedBytesMax.
 	loadOffsets func() *indexView[offsetEntry]
 	offsets     *indexView[offsetEntry] // nil until it is needed
 	ahead       scanner                 // reads the headers that the reader has not buffered
@@ -82,7 +84,18 @@ func (p *verifier) step() (Located, Damage, error) {
 		return Located{}, Damage{}, err
 	}
 	d, err := p.skip(err)
+	if err == nil && invariant.Enabled() {
+		invariant.Assert(p.checkSkipped(d))
+	}
 	return Located{}, d, err
+}
+
+// checkSkipped checks that the reader has moved past a corrupt range. Callers would take an empty one for a batch.
+func (p *verifier) checkSkipped(d Damage) error {
+	if d.Size <= 0 || d.end() != p.r.position {
+		return fmt.Errorf("verifier is at byte %d after skipping %v", p.r.position, d)
+	}
+	return nil
 }
 
 func isCorruption(err error) bool { return isBadFrame(err) || errors.Is(err, record.ErrCorrupt) }
@@ -92,23 +105,26 @@ func (p *verifier) check(l Located) error {
 	if err := l.Batch.Verify(); err != nil {
 		return err
 	}
-	from, last := l.Batch.BaseOffset(), l.Batch.LastOffset() // for a wrapper, both are its last offset
+	from := l.Batch.BaseOffset() // for a wrapper, this is its last offset too
+	last := l.Batch.LastOffset()
 	if from < p.next || last < from || last >= p.bound {
 		return badFrame("offsets %d-%d are outside the expected range [%d,%d)", from, last, p.next, p.bound)
 	}
-	if (from-p.next)>>31 != 0 && bits.OnesCount64(uint64(from^p.next)) == 1 {
+	tooFarForCompaction := (from-p.next)>>31 != 0 // the offsets of one segment differ by less than 2^31
+	if tooFarForCompaction && bits.OnesCount64(uint64(from^p.next)) == 1 {
 		return badFrame("base offset %d differs from the expected offset %d by a bit flip", from, p.next)
 	}
 	if from > p.next && p.overlapsNext(l, last) {
 		return badFrame("offsets %d-%d overlap the next batch", from, last)
 	}
-	if from == p.next {
+	if from == p.next { // only a batch after a gap can be misplaced
 		return nil
 	}
 	f, err := p.afterMisplaced(p.r.frame)
 	switch err {
 	case nil:
-		return badFrame("offsets %d-%d are misplaced: the log continues with offset %d at byte %d", from, last, f.base, f.position)
+		return badFrame("offsets %d-%d are misplaced: the log continues with offset %d at byte %d",
+			from, last, f.base, f.position)
 	case ErrNotFound:
 		return nil
 	}
@@ -121,7 +137,7 @@ func (p *verifier) overlapsNext(l Located, last int64) bool {
 	end := l.Position + int64(l.Batch.Size())
 	f, err := p.r.frameAt(end)
 	suspect := f.base < p.next || !inRange(f.base, p.r.files.base)
-	if isBadFrame(err) || err == nil && suspect {
+	if isBadFrame(err) || err == nil && suspect { // the next header is corrupt itself, so it shows nothing
 		position := p.r.position
 		p.r.position = end
 		f, err = p.search()
@@ -146,8 +162,10 @@ func (p *verifier) skip(cause error) (Damage, error) {
 	if err != nil {
 		return d, err
 	}
-	d.Size, d.End = f.position-d.Position, f.base
-	p.r.position, p.next = f.position, f.base
+	d.Size = f.position - d.Position
+	d.End = f.base
+	p.r.position = f.position
+	p.next = f.base
 	p.r.last = f.base - 1
 	return d, nil
 }
@@ -190,7 +208,9 @@ func (p *verifier) byLength() (f frame, sure bool, err error) {
 	}
 	length := binary.BigEndian.Uint32(head[8:])
 	base := int64(binary.BigEndian.Uint64(head[:]))
-	if position+record.LogOverhead+int64(length) == p.r.limit && base == p.next && head[16] == 2 {
+	endsFile := position+record.LogOverhead+int64(length) == p.r.limit
+	headerFits := base == p.next && head[magicAt] == 2
+	if endsFile && headerFits { // a search could only find bytes of its records that resemble a batch
 		return frame{}, true, ErrNotFound
 	}
 	if f, err := p.candidate(position + record.LogOverhead + int64(length)); err == nil {
@@ -201,7 +221,7 @@ func (p *verifier) byLength() (f frame, sure bool, err error) {
 	}
 	for bit := range 31 {
 		f, err := p.candidate(position + record.LogOverhead + int64(length^1<<bit))
-		if err == nil && f.base == p.next+offsetCount(head[:]) {
+		if err == nil && f.base == p.next+offsetCount(head[:]) { // a wrong guess may hit a later batch
 			return f, true, nil
 		}
 	}
@@ -215,7 +235,7 @@ func (p *verifier) hasValidChecksum(position int64) bool {
 
 // offsetCount returns the number of offsets that a batch covers according to its header.
 func offsetCount(head []byte) int64 {
-	if head[16] < 2 {
+	if head[magicAt] < 2 {
 		return 1
 	}
 	return int64(record.Batch(head).LastOffsetDelta()) + 1
@@ -253,12 +273,17 @@ func (p *verifier) byContent() (frame, error) {
 
 // plausible is a cheap test of whether b could start with a batch header.
 func (p *verifier) plausible(b []byte) bool {
-	if b[16] > 2 {
+	if b[magicAt] > 2 {
 		return false
 	}
 	offset := int64(binary.BigEndian.Uint64(b))
 	length := int64(int32(binary.BigEndian.Uint32(b[8:])))
-	return offset >= p.next && offset < p.bound && offset-p.r.files.base <= math.MaxInt32 && length >= minLength
+	return p.canHaveOffsets(offset, offset) && length >= minLength
+}
+
+// canHaveOffsets reports whether the next valid batch can have the offsets from first to last.
+func (p *verifier) canHaveOffsets(first, last int64) bool {
+	return first >= p.next && last < p.bound && last-p.r.files.base <= math.MaxInt32
 }
 
 // candidate returns the batch at position if it is valid, and otherwise ErrNotFound. For a wrapper it decompresses the
@@ -274,7 +299,7 @@ func (p *verifier) candidate(position int64) (frame, error) {
 	if err != nil {
 		return frame{}, err
 	}
-	if f.base < p.next || f.last >= p.bound || f.last-p.r.files.base > math.MaxInt32 {
+	if !p.canHaveOffsets(f.base, f.last) {
 		return frame{}, ErrNotFound
 	}
 	p.budget -= int64(f.size)
@@ -309,7 +334,9 @@ func (p *verifier) hasSuspectBase(f frame) bool {
 	if err != nil || next.base < p.next {
 		return suspect
 	}
-	return next.base <= f.last || next.base > f.last+1 && suspect
+	overlapsNext := next.base <= f.last
+	gapFollows := next.base > f.last+1
+	return overlapsNext || suspect && gapFollows
 }
 
 // frameAt reads the header at position without changing the reader's buffer.
@@ -337,11 +364,13 @@ func (r *batchReader) verifyChecksum(f frame) error {
 		return err
 	}
 	var sum hash.Hash32
-	var skip int64
+	var skip int64 // the checksum is in the last four of these bytes
 	if f.magic < 2 {
-		sum, skip = crc32.NewIEEE(), 16
+		sum = crc32.NewIEEE()
+		skip = magicAt
 	} else {
-		sum, skip = crc32c.New(), 21
+		sum = crc32c.New()
+		skip = checksummedAt
 	}
 	body := io.NewSectionReader(r.file, f.position+skip, int64(f.size)-skip)
 	r.rebase(chunkSize) // the chunk is used as a buffer
@@ -354,15 +383,16 @@ func (r *batchReader) verifyChecksum(f frame) error {
 	return nil
 }
 
-// verifyHuge verifies a batch of at least hugeBatch bytes. It first tests whether the highest bit of the length field is
-// flipped, which saves reading a large part of the segment.
+// verifyHuge verifies a batch of at least hugeBatch bytes. It first tests whether the highest bit of the length field
+// is flipped, which saves reading a large part of the segment.
 func (r *batchReader) verifyHuge(f frame) error {
 	length := uint(f.size - record.LogOverhead)
 	shorter := f
 	shorter.size -= 1 << (bits.Len(length) - 1)
 	_, err := r.frameAt(shorter.end())
 	if err == nil && shorter.size >= smallest[f.magic] && r.verifyChecksum(shorter) == nil {
-		return r.corrupt(badFrame("batch size %d differs from the true size %d by a bit flip", f.size, shorter.size))
+		err := badFrame("batch size %d differs from the true size %d by a bit flip", f.size, shorter.size)
+		return r.corrupt(err)
 	}
 	return r.verifyChecksum(f)
 }
@@ -394,7 +424,8 @@ func (s *Segment) VerifyEnd(bound int64) (end int64, certain bool, err error) {
 	defer f.release()
 	p := newVerifier(&s.files, f, s.size.Load(), bound)
 	defer p.release()
-	from, last := s.base, int64(0) // smallest possible offset, and position, of the last batch
+	from := s.base   // smallest possible offset of the last batch
+	last := int64(0) // position of the last batch
 	for {
 		before := p.next
 		l, _, err := p.step()
@@ -404,7 +435,8 @@ func (s *Segment) VerifyEnd(bound int64) (end int64, certain bool, err error) {
 		if err != nil {
 			return 0, false, err
 		}
-		from, last = before, l.Position
+		from = before
+		last = l.Position
 	}
 }
 
