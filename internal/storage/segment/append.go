@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"math"
 
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -33,8 +34,19 @@ func (s *Segment) Append(set []byte) error {
 	if err != nil {
 		return undoWrite(f, size, err)
 	}
-	s.size.Store(size + int64(n))
+	if invariant.Enabled() {
+		invariant.Assert(s.checkOnlyWriter(size))
+	}
+	s.size.Store(size + int64(n)) // before the indexes, so that a reader who finds an entry can read its batch
 	s.indexSet(set, size)
+	return nil
+}
+
+// checkOnlyWriter checks that the segment still has the size at which the caller has written.
+func (s *Segment) checkOnlyWriter(size int64) error {
+	if now := s.size.Load(); now != size {
+		return fmt.Errorf("%s: size changed from %d to %d during an append", s.Path(LogFile), size, now)
+	}
 	return nil
 }
 
@@ -82,7 +94,7 @@ func (s *Segment) indexSet(set []byte, position int64) {
 			panic("BUG: appended set contains an invalid batch: " + err.Error())
 		}
 		s.stamps.add(f)
-		s.indexBatch(f, true)
+		s.indexBatch(f, writeToFiles)
 		if set = set[f.size:]; len(set) == 0 {
 			s.newest.Store(uint64(f.base-s.base)<<32 | uint64(position))
 		}
@@ -90,9 +102,16 @@ func (s *Segment) indexSet(set []byte, position int64) {
 	}
 }
 
-// indexBatch adds index entries for the batch just written, if the index interval calls for them. If store is true,
-// accumulated entries are also written to the index files.
-func (s *Segment) indexBatch(f frame, store bool) {
+// A pieceAction says how the memory of accumulated index entries is freed.
+type pieceAction bool
+
+const (
+	writeToFiles     pieceAction = true
+	compareWithFiles pieceAction = false // for a recovery, which must not write yet
+)
+
+// indexBatch adds index entries for the batch just written, if the index interval calls for them.
+func (s *Segment) indexBatch(f frame, action pieceAction) {
 	if s.bytes <= int64(s.cfg.IndexIntervalBytes) {
 		s.bytes += int64(f.size)
 		return
@@ -103,7 +122,7 @@ func (s *Segment) indexBatch(f frame, store bool) {
 	largest, _ := s.stamps.largest()
 	b := indexBuilder{base: s.base, cfg: &s.cfg, idx: idx, max: largest, bytes: s.bytes}
 	added := b.add(f)
-	if added && store {
+	if added && action == writeToFiles {
 		s.maybeStorePieceLocked(idx)
 	} else if added {
 		s.maybeReusePieceLocked(idx)

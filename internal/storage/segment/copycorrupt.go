@@ -5,6 +5,8 @@ import (
 	"io/fs"
 	"math"
 	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // copyChunk is the number of bytes of a corrupt range that are copied at a time.
@@ -37,8 +39,11 @@ func (s *Segment) AppendCorruptRange(from *Segment, d Damage) error {
 	if err != nil {
 		return undoWrite(f, size, err)
 	}
+	if invariant.Enabled() {
+		invariant.Assert(s.checkOnlyWriter(size))
+	}
 	s.size.Store(size + d.Size)
-	s.txnsComplete.Store(false)
+	s.txnsComplete.Store(false) // the range may have held an ABORT marker
 	s.health.mu.Lock()
 	defer s.health.mu.Unlock()
 	d.Position = size

@@ -87,7 +87,9 @@ func (s *Segment) syncGrowingIndexes() error {
 	}
 	for _, kind := range []Kind{IndexFile, TimeIndexFile, TxnIndexFile} {
 		err := s.files.sync(kind)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) && vfs.FaultOf(err) != vfs.ProcessFault {
+		// This sync only saves time later, so it may skip a file that is missing or cannot be opened now.
+		skippable := errors.Is(err, fs.ErrNotExist) || vfs.FaultOf(err) == vfs.ProcessFault
+		if err != nil && !skippable {
 			return err
 		}
 	}
@@ -131,7 +133,7 @@ func (s *Segment) flushIndexes() error {
 	if indexes {
 		err = s.syncIndexFiles()
 	}
-	if incomplete && errors.Is(err, fs.ErrNotExist) { // a write failed before it created the file, and will be repeated
+	if incomplete && errors.Is(err, fs.ErrNotExist) { // a write that failed to create the file will be repeated
 		err = nil
 	}
 	if txns && err == nil {
@@ -169,7 +171,9 @@ func (s *Segment) CloseUnsynced() error {
 func (s *Segment) CloseSyncs() bool {
 	s.index.Lock()
 	defer s.index.Unlock()
-	return s.index.owned || s.index.dirty || s.index.unsynced || s.dirty.Load() || s.files.renamed.Load()
+	needsWrite := s.index.owned || s.index.dirty
+	needsSync := s.index.unsynced || s.dirty.Load() || s.files.renamed.Load()
+	return needsWrite || needsSync
 }
 
 // Abandon releases the descriptor like Close, but writes nothing.
@@ -183,7 +187,7 @@ func (s *Segment) writeBack() error {
 	s.index.Lock()
 	defer s.index.Unlock()
 	if s.index.dirty {
-		return s.storeLocked(true)
+		return s.storeLocked(trimFiles)
 	}
 	return nil
 }

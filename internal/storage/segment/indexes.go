@@ -58,12 +58,12 @@ func (idx *indexes) markStored(s *Segment) {
 
 // indexes returns the indexes. If their tails are not in memory, it loads them, or else rebuilds the indexes.
 func (s *Segment) indexes() (*indexes, error) {
-	for stream := true; ; stream = false {
+	for target := toNewFiles; ; target = toMemory {
 		idx, generation, err := s.loadIndexes()
 		if err != errBadIndex {
 			return idx, err
 		}
-		if err := s.rebuildGeneration(generation, stream, nil); err != nil {
+		if err := s.rebuildGeneration(generation, target, nil); err != nil {
 			return nil, err
 		}
 	}
@@ -86,7 +86,7 @@ func (s *Segment) loadIndexes() (idx *indexes, generation int, err error) {
 // memory, so that the loop ends even if the disk corrupts every index file. For built indexes, use may return
 // errBadIndex only if a page is bad.
 func (s *Segment) withIndexes(use func(*indexes) error) error {
-	for stream := true; ; stream = false {
+	for target := toNewFiles; ; target = toMemory {
 		idx, err := s.indexes()
 		if err == nil {
 			err = use(idx)
@@ -94,13 +94,14 @@ func (s *Segment) withIndexes(use func(*indexes) error) error {
 		if err != errBadIndex {
 			return err
 		}
-		if err := s.rebuildGeneration(idx.generation, stream, nil); err != nil {
+		if err := s.rebuildGeneration(idx.generation, target, nil); err != nil {
 			return err
 		}
 	}
 }
 
-// floorEntry returns an entry of the offset index at or shortly below offset. The caller must check it against its batch.
+// floorEntry returns an entry of the offset index at or shortly below offset. The caller must check it against its
+// batch.
 func (s *Segment) floorEntry(offset int64) (e offsetEntry, ok bool, err error) {
 	err = s.withIndexes(func(idx *indexes) (err error) {
 		e, ok, err = nearFloor(s, idx, idx.offsets.Load(), byOffset, offset-s.base)
@@ -141,7 +142,8 @@ func (s *Segment) eachValid(f *openFile, position, last int64, visit func(frame)
 	defer sc.release()
 	for {
 		fr, err := sc.at(position)
-		if err == io.EOF || isBadFrame(err) || err == nil && !fr.corrupt && fr.last <= last {
+		outOfOrder := err == nil && !fr.corrupt && fr.last <= last
+		if err == io.EOF || isBadFrame(err) || outOfOrder {
 			return err == io.EOF, position, nil
 		}
 		if err != nil {
@@ -190,21 +192,29 @@ func (b *indexBuilder) add(f frame) (added bool) {
 			b.idx.offsets.add(e)
 			added = true
 		}
-		b.addTime(false)
+		b.addTime(regularEntry)
 		b.bytes = 0
 	}
 	b.bytes += int64(f.size)
 	return added
 }
 
+// A timeEntryKind says whether an entry may take the last slot of the time index.
+type timeEntryKind bool
+
+const (
+	regularEntry timeEntryKind = false
+	finalEntry   timeEntryKind = true
+)
+
 // addTime adds an entry for the largest timestamp so far if it exceeds that of the last entry. The last slot of the
 // index is reserved for the segment's final entry.
-func (b *indexBuilder) addTime(final bool) {
+func (b *indexBuilder) addTime(kind timeEntryKind) {
 	if !inRange(b.max.offset, b.base) {
 		return
 	}
 	room := b.cfg.maxTimeEntries()
-	if !final {
+	if kind == regularEntry {
 		room--
 	}
 	e := timeEntry{b.max.timestamp, int32(b.max.offset - b.base)}
@@ -217,8 +227,17 @@ func inRange(offset, base int64) bool {
 	return offset >= base && offset-base <= math.MaxInt32
 }
 
+// A trimming says whether storeLocked truncates the index files after their last entries.
+type trimming bool
+
+const (
+	keepFileSizes trimming = false
+	trimFiles     trimming = true
+)
+
 // storeLocked writes the entries that are not in the index files yet.
-func (s *Segment) storeLocked(trim bool) error {
+func (s *Segment) storeLocked(mode trimming) error {
+	trim := mode == trimFiles
 	if err := s.storeTxnsLocked(); err != nil {
 		return err
 	}
@@ -237,7 +256,7 @@ func (s *Segment) storeLocked(trim bool) error {
 		return err
 	}
 	idx.markStored(s)
-	s.index.dirty = s.index.dirty && !trim
+	s.index.dirty = s.index.dirty && !trim // an untrimmed file may still end in stale entries
 	return nil
 }
 
@@ -245,14 +264,17 @@ func (s *Segment) storeLocked(trim bool) error {
 // because the entries stay buffered, and Seal or Close retries the write.
 func (s *Segment) maybeStorePieceLocked(idx *indexes) {
 	if idx.hasPiece() {
-		_ = s.storeLocked(false)
+		_ = s.storeLocked(keepFileSizes)
 	}
 }
 
-// maybeReusePieceLocked is the counterpart of maybeStorePieceLocked for a recovery, which must not write yet. It frees the
-// buffered entries if the files already have them. From the first difference on, all entries stay in memory.
+// maybeReusePieceLocked is the counterpart of maybeStorePieceLocked for a recovery, which must not write yet. It frees
+// the buffered entries if the files already have them. From the first difference on, all entries stay in memory.
 func (s *Segment) maybeReusePieceLocked(idx *indexes) {
-	if len(idx.offsets.unstored()) == streamEntries && fileHas(offsetLayout, s, &idx.offsets) && fileHas(timeLayout, s, &idx.times) {
+	if len(idx.offsets.unstored()) != streamEntries {
+		return
+	}
+	if fileHas(offsetLayout, s, &idx.offsets) && fileHas(timeLayout, s, &idx.times) {
 		idx.markStored(s)
 	}
 }

@@ -2,11 +2,13 @@ package segment
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 
 	"github.com/gregor-kafka/gregor/internal/support/filemode"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -51,7 +53,10 @@ func (o *newIndexFiles) write(idx *indexes) {
 		o.err = o.create()
 	}
 	if o.err == nil {
-		o.err = errors.Join(writeUnstored(offsetLayout, o.files[0], &idx.offsets), writeUnstored(timeLayout, o.files[1], &idx.times))
+		o.err = errors.Join(
+			writeUnstored(offsetLayout, o.files[0], &idx.offsets),
+			writeUnstored(timeLayout, o.files[1], &idx.times),
+		)
 	}
 	idx.markStored(o.s)
 }
@@ -67,6 +72,9 @@ func (o *newIndexFiles) finish(idx *indexes) error {
 
 // installLocked replaces the index files, unless the segment was closed or removed. The caller must hold Segment.index.
 func (o *newIndexFiles) installLocked() error {
+	if invariant.Enabled() {
+		invariant.Assert(o.checkWritten())
+	}
 	o.s.log.mu.Lock()
 	closed := o.s.log.closed
 	o.s.log.mu.Unlock()
@@ -85,6 +93,14 @@ func (o *newIndexFiles) installLocked() error {
 		o.files[i] = nil
 	}
 	o.s.index.noFiles = false
+	return nil
+}
+
+// checkWritten checks that the files exist and that no write to them has failed.
+func (o *newIndexFiles) checkWritten() error {
+	if o.err != nil || !o.started() {
+		return fmt.Errorf("%s: installing incomplete indexes (write error: %v)", o.s.Path(IndexFile), o.err)
+	}
 	return nil
 }
 

@@ -14,19 +14,30 @@ func (s *Segment) rebuild(idx *indexes) error {
 	if idx.built {
 		return nil
 	}
-	return s.rebuildGeneration(idx.generation, true, nil)
+	return s.rebuildGeneration(idx.generation, toNewFiles, nil)
 }
+
+// A rebuildTarget says where a rebuild puts large indexes.
+type rebuildTarget bool
+
+const (
+	toMemory   rebuildTarget = false
+	toNewFiles rebuildTarget = true
+)
 
 // rebuildGeneration rebuilds the indexes from the batch headers, unless that generation is already replaced. Appends,
 // and lookups that the old indexes can serve, continue meanwhile.
 //
-// If stream is true, large indexes go to new files as they are built. Otherwise, and if that fails, as on a full disk,
+// With toNewFiles, large indexes go to new files as they are built. Otherwise, and if that fails, as on a full disk,
 // they stay in memory until the segment is written to or closed. pace may be nil; see RebuildMissingIndexes.
-func (s *Segment) rebuildGeneration(generation int, stream bool, pace func(int) error) error {
+func (s *Segment) rebuildGeneration(generation int, target rebuildTarget, pace func(int) error) error {
 	s.rebuilding.Lock()
 	defer s.rebuilding.Unlock()
 	s.index.Lock()
-	cfg, current, held, recovering := s.cfg, s.index.generation, s.index.held, s.index.recovering
+	cfg := s.cfg
+	current := s.index.generation
+	held := s.index.held
+	recovering := s.index.recovering
 	s.index.Unlock()
 	if generation != current {
 		return nil
@@ -39,14 +50,18 @@ func (s *Segment) rebuildGeneration(generation int, stream bool, pace func(int) 
 		return err
 	}
 	defer f.release()
+	// The scan reads only headers, so corrupt ranges must be quarantined first.
 	if _, err := s.health.verifyAll(&s.files, f, pace); err != nil {
 		return err
 	}
-	err = s.newRebuild(f, &cfg, stream && !held && !cfg.ReadOnly).run()
+	if held || cfg.ReadOnly {
+		target = toMemory
+	}
+	err = s.newRebuild(f, &cfg, target).run()
 	if err != errNotStreamed {
 		return err
 	}
-	r := s.newRebuild(f, &cfg, false)
+	r := s.newRebuild(f, &cfg, toMemory)
 	r.keepFiles = true
 	return r.run()
 }
@@ -66,7 +81,8 @@ type indexRebuild struct {
 	ended          bool  // position is the end of the file
 }
 
-func (s *Segment) newRebuild(f *openFile, cfg *Config, stream bool) *indexRebuild {
+func (s *Segment) newRebuild(f *openFile, cfg *Config, target rebuildTarget) *indexRebuild {
+	stream := target == toNewFiles
 	b := indexBuilder{base: s.base, cfg: cfg, idx: newIndexes(true), max: unknownMax(s.base)}
 	return &indexRebuild{indexBuilder: b, s: s, log: f, stream: stream, out: newIndexFiles{s: s}, last: s.base - 1}
 }
@@ -86,9 +102,11 @@ func (r *indexRebuild) run() error {
 		return err
 	}
 	streamed := r.out.started() || r.stream && r.idx.hasPiece()
-	if streamed && (lost || !r.ended || r.out.finish(r.idx) != nil) {
+	keepsOldFiles := lost || !r.ended // they are the only record of the batches that the scan has not reached
+	if streamed && (keepsOldFiles || r.out.finish(r.idx) != nil) {
 		return errNotStreamed
 	}
+	// Any new files are synced by now, so later entries stay in memory.
 	r.stream = false
 	if err := r.scan(); err != nil { // leaves few batches for the scan that appends wait for
 		return err
@@ -121,12 +139,12 @@ func (r *indexRebuild) scan() (err error) {
 			r.out.write(r.idx)
 		}
 	})
-	r.addTime(true)
+	r.addTime(finalEntry)
 	return err
 }
 
-// HoldIndexFiles keeps rebuilt indexes in memory until ReleaseIndexFiles. Startup needs the old files unchanged until it
-// has determined the log end, because they can show that batches are lost.
+// HoldIndexFiles keeps rebuilt indexes in memory until ReleaseIndexFiles. Startup needs the old files unchanged until
+// it has determined the log end, because they can show that batches are lost.
 func (s *Segment) HoldIndexFiles() {
 	s.index.Lock()
 	defer s.index.Unlock()
@@ -141,7 +159,9 @@ func (s *Segment) ReleaseIndexFiles() {
 	s.index.Lock()
 	s.index.held = false
 	old := s.idx.Load()
-	pinned := old != nil && s.index.dirty && !s.index.owned && !old.partial && old.hasPiece() && old.offsets.stored == 0
+	awaitsWrite := s.index.dirty && !s.index.owned // a writer stores the entries itself
+	wholeInMemory := old != nil && !old.partial && old.offsets.stored == 0
+	pinned := awaitsWrite && wholeInMemory && old.hasPiece()
 	s.index.Unlock()
 	if !pinned || s.cfg.ReadOnly {
 		return

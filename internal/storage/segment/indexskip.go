@@ -1,14 +1,16 @@
 package segment
 
-// A lookup can start from any earlier index entry. This file lets it skip a few bad entries or pages in that way, so that
-// it need not wait for a rebuild.
+// A lookup can start from any earlier index entry. This file lets it skip a few bad entries or pages in that way, so
+// that it need not wait for a rebuild.
 
 // skippedEntriesMax is the number of consecutive bad entries that a lookup skips.
 const skippedEntriesMax = 3
 
-// nearFloor is floorEntry for one of the indexes in idx. If the entry is in a bad page that may be skipped, it returns the
-// last entry before that page and queues a rebuild.
-func nearFloor[E entry[E]](s *Segment, idx *indexes, v *indexView[E], key func(E) int64, target int64) (e E, ok bool, err error) {
+// nearFloor is floorEntry for one of the indexes in idx. If the entry is in a bad page that may be skipped, it returns
+// the last entry before that page and queues a rebuild.
+func nearFloor[E entry[E]](
+	s *Segment, idx *indexes, v *indexView[E], key func(E) int64, target int64,
+) (e E, ok bool, err error) {
 	e, ok, err = floorEntry(v, key, target)
 	if err != errBadIndex || !s.defersRebuilds() {
 		return e, ok, err
@@ -50,7 +52,9 @@ func skipBadPages[E entry[E]](v *indexView[E], key func(E) int64, target int64) 
 		case 0:
 			high = middle
 		case len(r.entries):
-			floor, ok, low = r.last(), true, at+1
+			floor = r.last()
+			ok = true
+			low = at + 1
 		default:
 			return r.entries[n-1], true, next, nil
 		}
@@ -58,8 +62,8 @@ func skipBadPages[E entry[E]](v *indexView[E], key func(E) int64, target int64) 
 	return floor, ok, next, nil
 }
 
-// checkedFloor returns the last entry at or below offset that points to its batch. The error is errBadIndex if that would
-// skip too many.
+// checkedFloor returns the last entry at or below offset that points to its batch. The error is errBadIndex if that
+// would skip too many.
 func (s *Segment) checkedFloor(f *openFile, idx *indexes, offset int64) (offsetEntry, bool, error) {
 	sc := s.scanner(f)
 	defer sc.release()
@@ -108,8 +112,8 @@ func (s *Segment) positionSkipping(f *openFile, idx *indexes, timestamp int64) (
 	return 0, errBadIndex
 }
 
-// ceilingSkipping returns an entry at or shortly after position that points to its batch, after UpperBound has met a bad
-// entry or page. It never needs a rebuild, because the caller can do without an entry.
+// ceilingSkipping returns an entry at or shortly after position that points to its batch, after UpperBound has met a
+// bad entry or page. It never needs a rebuild, because the caller can do without an entry.
 func (s *Segment) ceilingSkipping(idx *indexes, position int64) (offsetEntry, bool) {
 	s.rebuildLater(idx)
 	v := idx.offsets.Load()
@@ -139,7 +143,8 @@ func (s *Segment) NeedsRebuild(offset int64) bool {
 	}
 	e, ok, err := nearFloor(s, idx, idx.offsets.Load(), byOffset, offset-s.base)
 	g := s.health.scope.Load()
-	if !ok || idx.built || g != nil && byPosition(e) >= g.end { // this process has computed the entry
+	appendedByThisProcess := g != nil && byPosition(e) >= g.end
+	if !ok || idx.built || appendedByThisProcess { // an entry that this process has computed needs no check
 		return err == errBadIndex
 	}
 	f, err := s.log.acquire()
@@ -158,5 +163,5 @@ func (s *Segment) RebuildMissingIndexes(pace func(bytes int) error) error {
 	if err != errBadIndex {
 		return err
 	}
-	return s.rebuildGeneration(generation, true, pace)
+	return s.rebuildGeneration(generation, toNewFiles, pace)
 }

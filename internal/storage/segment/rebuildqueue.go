@@ -58,7 +58,7 @@ func (q *RebuildQueue) RebuildNext(ctx context.Context) error {
 	q.mu.Lock()
 	r := q.requests[0]
 	q.mu.Unlock()
-	err := r.segment.rebuildGeneration(r.generation, true, func(int) error { return ctx.Err() })
+	err := r.segment.rebuildGeneration(r.generation, toNewFiles, func(int) error { return ctx.Err() })
 	q.mu.Lock()
 	q.requests = slices.Delete(q.requests, 0, 1)
 	q.mu.Unlock()
@@ -73,8 +73,8 @@ func (s *Segment) defersRebuilds() bool {
 	return s.size.Load() > inlineRebuildMax && s.cfg.Indexes.rebuilds.Load() != nil
 }
 
-// rebuildLater queues a rebuild of idx. defersRebuilds must have returned true. Nothing is queued while startup examines
-// the segment, because the indexes must not change concurrently with that.
+// rebuildLater queues a rebuild of idx. defersRebuilds must have returned true. Nothing is queued while startup
+// examines the segment, because the indexes must not change concurrently with that.
 func (s *Segment) rebuildLater(idx *indexes) {
 	s.index.Lock()
 	held := s.index.held

@@ -21,7 +21,11 @@ import (
 // If visit fails, Recover returns its error. If a valid batch has an offset that does not fit the segment, the error
 // matches ErrOffsetOverflow. In both cases nothing is truncated, and the caller must recover the segment again or
 // abandon it.
-func (s *Segment) Recover(visit func(Located) error, bound int64, tail func(first int64) (end int64, keep bool, err error)) (cut int64, err error) {
+func (s *Segment) Recover(
+	visit func(Located) error,
+	bound int64,
+	tail func(first int64) (end int64, keep bool, err error),
+) (cut int64, err error) {
 	r, err := s.BeginRecovery(visit, bound, tail, nil)
 	if err != nil {
 		return 0, err
@@ -45,7 +49,12 @@ type Recovery struct {
 //
 // If torn is not nil, it is called first for each corrupt range. If it returns true, the range is truncated together
 // with all later batches.
-func (s *Segment) BeginRecovery(visit func(Located) error, bound int64, tail func(first int64) (end int64, keep bool, err error), torn func(Damage) (bool, error)) (*Recovery, error) {
+func (s *Segment) BeginRecovery(
+	visit func(Located) error,
+	bound int64,
+	tail func(first int64) (end int64, keep bool, err error),
+	torn func(Damage) (bool, error),
+) (*Recovery, error) {
 	if s.cfg.ReadOnly {
 		return nil, ErrReadOnly
 	}
@@ -63,7 +72,7 @@ func (s *Segment) BeginRecovery(visit func(Located) error, bound int64, tail fun
 	if err != nil {
 		return nil, err
 	}
-	s.health.mu.verified = true
+	s.health.mu.verified = true // so that reads do not verify the same bytes again
 	s.health.progress.Store(nil)
 	s.health.setLocked(&s.files, list)
 	r := &Recovery{Cut: s.size.Load() - end, s: s, ranges: list, aborts: aborts}
@@ -77,6 +86,7 @@ func (s *Segment) BeginRecovery(visit func(Located) error, bound int64, tail fun
 // entries stay buffered, as after an append.
 func (r *Recovery) Commit() error {
 	s := r.s
+	// The previous process may have synced neither the bytes nor the names.
 	s.dirty.Store(true)
 	s.files.renamed.Store(true)
 	if r.Cut > 0 {
@@ -130,7 +140,9 @@ func (s *Segment) SealRecovered() error {
 	}
 	s.idx.Store(nil)
 	s.index.generation++
-	s.index.owned, s.index.dirty, s.index.unsynced = false, false, false
+	s.index.owned = false
+	s.index.dirty = false
+	s.index.unsynced = false
 	return s.storeTxnsLocked()
 }
 
@@ -141,7 +153,9 @@ func (s *Segment) resetIndexes() {
 	s.index.Lock()
 	defer s.index.Unlock()
 	s.replaceLocked(newIndexes(true))
-	s.index.owned, s.index.dirty, s.index.recovering = true, true, true
+	s.index.owned = true
+	s.index.dirty = true
+	s.index.recovering = true
 	s.index.unsynced = true // the previous process may not have synced the files
 	s.bytes = 0
 	s.stamps.truncate(0)
@@ -158,7 +172,14 @@ func (s *Segment) endIndexing() {
 
 // recoverBatches verifies and indexes all batches. It returns the new size of the file and the corrupt ranges within
 // it. It records the producer ID of each ABORT marker that visit does not index in aborts, keyed by offset.
-func (s *Segment) recoverBatches(f *openFile, visit func(Located) error, bound int64, tail func(int64) (int64, bool, error), torn func(Damage) (bool, error), aborts map[int64]int64) (end int64, list corruptRanges, err error) {
+func (s *Segment) recoverBatches(
+	f *openFile,
+	visit func(Located) error,
+	bound int64,
+	tail func(int64) (int64, bool, error),
+	torn func(Damage) (bool, error),
+	aborts map[int64]int64,
+) (end int64, list corruptRanges, err error) {
 	p := newVerifier(&s.files, f, s.size.Load(), bound)
 	defer p.release()
 	p.loadOffsets = s.storedOffsets
@@ -174,7 +195,7 @@ func (s *Segment) recoverBatches(f *openFile, visit func(Located) error, bound i
 			return end, list, nil
 		case err != nil:
 			return 0, nil, err
-		case d.Size > 0 && !p.tail:
+		case d.Size > 0 && !p.tail: // a valid batch follows, which a truncation would destroy
 			list = append(list, d)
 			continue
 		case d.Size > 0:
@@ -184,21 +205,24 @@ func (s *Segment) recoverBatches(f *openFile, visit func(Located) error, bound i
 			upTo, keep, err := tail(d.First)
 			if keep {
 				d.End = max(d.First, upTo)
-				list, end = append(list, d), d.end()
+				list = append(list, d)
+				end = d.end()
 			}
 			return end, list, err
 		}
-		if err := fitsBase(l.Batch.LastOffset(), s.base); err != nil {
-			return 0, nil, fmt.Errorf("%s: byte %d (offset %d): %w", s.Path(LogFile), l.Position, l.Batch.LastOffset(), err)
+		last := l.Batch.LastOffset()
+		if err := fitsBase(last, s.base); err != nil {
+			return 0, nil, fmt.Errorf("%s: byte %d (offset %d): %w", s.Path(LogFile), l.Position, last, err)
 		}
 		if err := visit(l); err != nil {
 			return 0, nil, err
 		}
-		if b := l.Batch; b.Magic() == 2 && b.IsControl() && isAbort(b) && s.txns.Load().lastOffset() != b.LastOffset() {
-			aborts[b.LastOffset()] = b.ProducerID()
+		isAbortMarker := l.Batch.Magic() == 2 && l.Batch.IsControl() && isAbort(l.Batch)
+		if isAbortMarker && s.txns.Load().lastOffset() != last { // keepTxns keeps the stored entry for it
+			aborts[last] = l.Batch.ProducerID()
 		}
 		s.stamps.add(p.r.frame)
-		s.indexBatch(p.r.frame, false)
+		s.indexBatch(p.r.frame, compareWithFiles)
 		end = l.Position + int64(l.Batch.Size())
 	}
 }
@@ -209,6 +233,6 @@ func (s *Segment) finishIndexes() error {
 	defer s.index.Unlock()
 	largest, _ := s.stamps.largest()
 	b := indexBuilder{base: s.base, cfg: &s.cfg, idx: s.idx.Load(), max: largest}
-	b.addTime(true)
-	return s.storeLocked(true)
+	b.addTime(finalEntry)
+	return s.storeLocked(trimFiles)
 }

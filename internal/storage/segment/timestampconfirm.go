@@ -1,6 +1,7 @@
 package segment
 
-// A time index that has lost its last entries is still well-formed. Only the batches after its last entry show the loss.
+// A time index that has lost its last entries is still well-formed. Only the batches after its last entry show the
+// loss.
 
 // An uncheckedRange has the positions [start, end) of batches that were not compared with the last time index entry.
 type uncheckedRange struct {
@@ -53,11 +54,11 @@ func (s *Segment) confirmTimestamp() error {
 			return nil
 		}
 	}
-	return s.rebuildGeneration(generation, true, nil)
+	return s.rebuildGeneration(generation, toNewFiles, nil)
 }
 
-// hasLarger reports whether a batch in r exceeds its timestamp. An invalid header hides the batches after it, so the scan
-// is repeated once the corrupt ranges are quarantined. Without quarantine, those batches cannot be found.
+// hasLarger reports whether a batch in r exceeds its timestamp. An invalid header hides the batches after it, so the
+// scan is repeated once the corrupt ranges are quarantined. Without quarantine, those batches cannot be found.
 func (s *Segment) hasLarger(r uncheckedRange) (bool, error) {
 	f, err := s.log.acquire()
 	if err != nil {

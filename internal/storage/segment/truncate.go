@@ -2,8 +2,10 @@ package segment
 
 import (
 	"errors"
+	"fmt"
 	"io"
 
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -19,7 +21,7 @@ func (s *Segment) TruncateTo(offset int64) (cut int64, err error) {
 	}
 	defer f.release()
 	fr, err := s.verifiedFrame(f, offset, 0)
-	if err == ErrNotFound {
+	if err == ErrNotFound { // no bytes to remove, but lost offsets and index entries may lie past the last batch
 		s.health.truncate(&s.files, s.size.Load(), offset)
 		return 0, s.truncateTxns(offset)
 	}
@@ -47,7 +49,7 @@ func (s *Segment) truncateFiles(f *openFile, fr frame, offset int64) error {
 		return err
 	}
 	s.newest.Store(0)
-	s.size.Store(fr.position)
+	s.size.Store(fr.position) // before the file shrinks, so that no new read starts in the removed bytes
 	s.health.truncate(&s.files, fr.position, offset)
 	err := f.Truncate(fr.position)
 	s.dirty.Store(true)
@@ -76,11 +78,25 @@ func (s *Segment) truncateIndexes(fr frame, offset int64) error {
 	shorter := newIndexes(idx.built)
 	setPrefix(&shorter.offsets, &idx.offsets, offsets)
 	setPrefix(&shorter.times, &idx.times, times)
+	if invariant.Enabled() {
+		invariant.Assert(shorter.checkEndBefore(fr.position, limit))
+	}
 	s.replaceLocked(shorter)
-	if err := s.storeLocked(true); err != nil {
+	if err := s.storeLocked(trimFiles); err != nil {
 		return err
 	}
 	return s.truncateTxnsLocked(offset)
+}
+
+// checkEndBefore checks that no entry points to position or later, and no time entry to the relative offset or later.
+func (idx *indexes) checkEndBefore(position, offset int64) error {
+	if e := idx.lastOffset(); byPosition(e) >= position {
+		return fmt.Errorf("offset index entry %+v survives a truncation to byte %d", e, position)
+	}
+	if e := idx.lastTime(); e != beforeTimes && byTimeOffset(e) >= offset {
+		return fmt.Errorf("time index entry %+v survives a truncation to relative offset %d", e, offset)
+	}
+	return nil
 }
 
 // truncateTxns drops the aborted transactions that end at or after offset. A crash can leave such entries without their
@@ -105,7 +121,8 @@ func (s *Segment) restart(f vfs.File) error {
 func (s *Segment) reloadMax(f *openFile, removed frame) error {
 	s.stamps.truncate(removed.position)
 	m, _ := s.stamps.largest()
-	if m.offset < removed.base && removed.magic == 2 && !removed.corrupt { // its batch is still there
+	baseIsFirstOffset := removed.magic == 2 && !removed.corrupt
+	if baseIsFirstOffset && m.offset < removed.base { // its batch is still there
 		return nil
 	}
 	return s.withIndexes(func(idx *indexes) error { return s.scanMax(f, idx) })
@@ -113,13 +130,15 @@ func (s *Segment) reloadMax(f *openFile, removed frame) error {
 
 // scanMax recomputes the largest timestamp from the last time index entry and the batches after it.
 func (s *Segment) scanMax(f *openFile, idx *indexes) error {
-	best, from := s.maxOf(idx), int64(0)
+	best := s.maxOf(idx)
+	from := int64(0)
 	if best.timestamp >= 0 {
 		fr, err := s.timeEntryFrame(f, idx, idx.lastTime())
 		if err != nil {
 			return err
 		}
-		from, best.indexOnly = fr.position, fr.size > 0 && fr.magic == 0
+		from = fr.position
+		best.indexOnly = fr.size > 0 && fr.magic == 0
 	}
 	sc := s.scanner(f)
 	defer sc.release()
