@@ -14,6 +14,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/support/filemode"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -56,7 +57,7 @@ func (s *Segment) AppendAborted(a AbortedTxn) error {
 		return err
 	}
 	if txns.count() > 0 && a.LastOffset <= txns.lastOffset() {
-		return fmt.Errorf("aborted transaction ends at offset %d, which is not after the previous one at %d", a.LastOffset, txns.lastOffset())
+		return errTxnOutOfOrder(a.LastOffset, txns.lastOffset())
 	}
 	s.txns.Store(txns.with(a))
 	if s.index.txnHeld {
@@ -64,6 +65,23 @@ func (s *Segment) AppendAborted(a AbortedTxn) error {
 	}
 	if err := s.storeTxnsLocked(); err != nil && !vfs.IsFull(err) {
 		return err
+	}
+	return nil
+}
+
+func errTxnOutOfOrder(offset, previous int64) error {
+	return fmt.Errorf("aborted transaction ends at offset %d, which is not after the previous one at %d",
+		offset, previous)
+}
+
+// checkTxnOrder returns an error unless each marker follows the previous one. A file with other entries is corrupt.
+func checkTxnOrder(list []AbortedTxn) error {
+	last := int64(math.MinInt64)
+	for _, a := range list {
+		if a.LastOffset <= last {
+			return errTxnOutOfOrder(a.LastOffset, last)
+		}
+		last = a.LastOffset
 	}
 	return nil
 }
@@ -185,10 +203,11 @@ func (s *Segment) StoredAborted() ([]AbortedTxn, TxnIndexState, error) {
 	defer s.index.Unlock()
 	list, state, err := s.storedAborted()
 	t := s.txns.Load()
+	aheadOfFile := t != nil && t.count() > len(list) && !s.index.txnHeld
 	switch {
-	case err != nil || t == nil || t.count() <= len(list) || s.index.txnHeld:
+	case err != nil || !aheadOfFile:
 		return list, state, err
-	case len(list) < t.paged():
+	case len(list) < t.paged(): // the file has lost entries that are not in memory
 		return list, TxnIndexCorrupt, nil
 	}
 	return append(list[:t.paged()], t.tail...), state, nil
@@ -225,7 +244,8 @@ func (s *Segment) storedAbortedIn(first, last int64) (list []AbortedTxn, state T
 	next := s.base
 	for position := int64(0); position+txnEntrySize <= size && bad == nil; position += TxnPageEntries * txnEntrySize {
 		var page []AbortedTxn
-		page, bad, err = decodeTxns(io.NewSectionReader(f, position, size), min(TxnPageEntries, (size-position)/txnEntrySize), next)
+		count := min(TxnPageEntries, (size-position)/txnEntrySize)
+		page, bad, err = decodeTxns(io.NewSectionReader(f, position, size), count, next)
 		if err != nil {
 			return nil, 0, err
 		}
@@ -289,7 +309,8 @@ func (s *Segment) readTxns() (*txnList, error) {
 			return nil, err
 		}
 		if bad != nil {
-			return nil, &CorruptError{Path: f.Name(), Position: position + int64(len(list))*txnEntrySize, Offset: -1, Err: bad}
+			position += int64(len(list)) * txnEntrySize
+			return nil, &CorruptError{Path: f.Name(), Position: position, Offset: -1, Err: bad}
 		}
 		t = t.with(list...).pagedOut()
 	}
@@ -328,7 +349,8 @@ func (s *Segment) truncateTxnsLocked(offset int64) error {
 	if err != nil || txns.lastOffset() < offset {
 		return err
 	}
-	i, tail := txns.pageFrom(offset), txns.tail
+	i := txns.pageFrom(offset)
+	tail := txns.tail
 	if i < len(txns.pages) {
 		r := txnPageReader{s: s}
 		defer r.close()
@@ -336,7 +358,11 @@ func (s *Segment) truncateTxnsLocked(offset int64) error {
 			return err
 		}
 	}
-	kept := &txnList{slices.Clip(txns.pages[:i]), slices.Clip(tail[:txnsFrom(tail, offset)]), txns.recalled}
+	kept := &txnList{ // clipped, so that later appends do not overwrite entries that readers still use
+		pages:    slices.Clip(txns.pages[:i]),
+		tail:     slices.Clip(tail[:txnsFrom(tail, offset)]),
+		recalled: txns.recalled,
+	}
 	s.txns.Store(kept)
 	s.index.storedTxns = min(s.index.storedTxns, kept.count())
 	return s.trimTxnFile(int64(s.index.storedTxns) * txnEntrySize)
@@ -351,8 +377,8 @@ func (s *Segment) holdTxnsLocked() {
 	s.txnsVerified.Store(true)
 }
 
-// pageOutHeldLocked drops a full page of rebuilt entries from memory if the file has the same page, as it does after most
-// crashes. From the first page that differs or cannot be read, the entries stay in memory for keepTxns.
+// pageOutHeldLocked drops a full page of rebuilt entries from memory if the file has the same page, as it does after
+// most crashes. From the first page that differs or cannot be read, the entries stay in memory for keepTxns.
 func (s *Segment) pageOutHeldLocked() {
 	txns := s.txns.Load()
 	if len(txns.tail) != TxnPageEntries {
@@ -379,32 +405,20 @@ func (s *Segment) keepTxns(ranges corruptRanges, aborts map[int64]int64) (unmerg
 	s.index.Lock()
 	defer s.index.Unlock()
 	held := s.txns.Load()
-	same := &txnList{pages: slices.Clip(held.pages)} // the file starts with these entries, so only the later ones are merged
+	// The file starts with these entries, so only the later ones are merged.
+	same := &txnList{pages: slices.Clip(held.pages)}
 	stored, state, err := s.storedAbortedIn(same.lastOffset()+1, math.MaxInt64)
 	if err != nil {
 		return nil, err
 	}
-	built := held.tail
-	list := slices.Clone(built)
-	verified := true
-	for _, a := range stored {
-		i := txnsFrom(built, a.LastOffset)
-		derived := i < len(built) && built[i].LastOffset == a.LastOffset
-		_, quarantined := ranges.with(a.LastOffset)
-		switch {
-		case checkTxnEntry(a, s.base) != nil:
-			continue
-		case !derived && (quarantined || offsetOr(aborts, a.LastOffset, -1) == a.ProducerID):
-			list = append(list, a)
-		case derived && list[i].ProducerID == a.ProducerID && list[i].FirstOffset > a.FirstOffset:
-			list[i] = a // a corrupt range may hide the first batch
-		default:
-			continue
-		}
-		verified, unmerged = false, held
+	list, keptStored := s.mergeStoredTxns(held.tail, stored, ranges, aborts)
+	if invariant.Enabled() {
+		invariant.Assert(checkTxnOrder(list))
 	}
-	sortTxns(list)
-	s.txnsVerified.Store(verified)
+	if keptStored {
+		unmerged = held
+	}
+	s.txnsVerified.Store(!keptStored) // only the built entries come from the batches
 	s.txnsComplete.Store(true)
 	s.index.txnHeld = false
 	s.txns.Store(&txnList{pages: same.pages, tail: list})
@@ -424,6 +438,32 @@ func (s *Segment) keepTxns(ranges corruptRanges, aborts map[int64]int64) (unmerg
 		return nil, err
 	}
 	return unmerged, nil
+}
+
+// mergeStoredTxns returns a copy of built with the stored entries that keepTxns keeps, and whether there was one.
+func (s *Segment) mergeStoredTxns(
+	built, stored []AbortedTxn, ranges corruptRanges, aborts map[int64]int64,
+) (list []AbortedTxn, keptStored bool) {
+	list = slices.Clone(built)
+	for _, a := range stored {
+		if checkTxnEntry(a, s.base) != nil {
+			continue
+		}
+		i := txnsFrom(built, a.LastOffset)
+		derived := i < len(built) && built[i].LastOffset == a.LastOffset
+		_, markerQuarantined := ranges.with(a.LastOffset)
+		markerUnindexed := offsetOr(aborts, a.LastOffset, -1) == a.ProducerID
+		switch {
+		case !derived && (markerQuarantined || markerUnindexed):
+			list = append(list, a)
+			keptStored = true
+		case derived && list[i].ProducerID == a.ProducerID && list[i].FirstOffset > a.FirstOffset:
+			list[i] = a // a corrupt range may hide the first batch
+			keptStored = true
+		}
+	}
+	sortTxns(list)
+	return list, keptStored
 }
 
 // rewriteTxnFile replaces the .txnindex file atomically with the entries of t, whose pages it copies from the old file.

@@ -29,16 +29,22 @@ type TxnPage struct {
 }
 
 func newTxnPage(start int, entries []AbortedTxn) TxnPage {
-	p := TxnPage{Start: int32(start), Count: int32(len(entries)), Checksum: crc32c.Checksum(EncodeAborted(entries)), FirstOffset: math.MaxInt64}
+	p := TxnPage{
+		Start:       int32(start),
+		Count:       int32(len(entries)),
+		Checksum:    crc32c.Checksum(EncodeAborted(entries)),
+		FirstOffset: math.MaxInt64,
+	}
 	for _, a := range entries {
-		p.FirstOffset, p.LastOffset = min(p.FirstOffset, a.FirstOffset), a.LastOffset
+		p.FirstOffset = min(p.FirstOffset, a.FirstOffset)
+		p.LastOffset = a.LastOffset
 		p.LastStableOffset = max(p.LastStableOffset, a.LastStableOffset)
 	}
 	return p
 }
 
-// A txnList is the part of a transaction index that is in memory. It is immutable. A successor may share its arrays, but
-// only extends them.
+// A txnList is the part of a transaction index that is in memory. It is immutable. A successor may share its arrays,
+// but only extends them.
 type txnList struct {
 	pages []TxnPage    // their entries are only in the file
 	tail  []AbortedTxn // the entries after them
@@ -173,7 +179,12 @@ func (s *Segment) TxnPages() (pages []TxnPage, ok bool) {
 	s.index.Lock()
 	defer s.index.Unlock()
 	t := s.txns.Load()
-	if t == nil || !s.TxnsComplete() || !s.TxnIndexVerified() && !t.recalled || t.count() != s.index.storedTxns {
+	if t == nil || !s.TxnsComplete() {
+		return nil, false
+	}
+	trusted := s.TxnIndexVerified() || t.recalled
+	allInFile := t.count() == s.index.storedTxns // a full disk keeps entries in memory
+	if !trusted || !allInFile {
 		return nil, false
 	}
 	if len(t.tail) == 0 {
@@ -182,8 +193,8 @@ func (s *Segment) TxnPages() (pages []TxnPage, ok bool) {
 	return append(slices.Clip(t.pages), newTxnPage(t.paged(), t.tail)), true
 }
 
-// RecallTxnPages restores an earlier process's result of TxnPages for a segment whose .log file has not changed since. It
-// reads nothing. ConfirmRecalledTxns then compares the index with the pages instead of the batches.
+// RecallTxnPages restores an earlier process's result of TxnPages for a segment whose .log file has not changed since.
+// It reads nothing. ConfirmRecalledTxns then compares the index with the pages instead of the batches.
 func (s *Segment) RecallTxnPages(pages []TxnPage) {
 	t := noTxnsRecalled
 	if len(pages) > 0 {
@@ -249,8 +260,8 @@ func (s *Segment) InvalidateTxnIndex() {
 	}
 }
 
-// ForgetTxnIndex is InvalidateTxnIndex for a file that has changed, which must also be loaded again. Only the writer may
-// call it.
+// ForgetTxnIndex is InvalidateTxnIndex for a file that has changed, which must also be loaded again. Only the writer
+// may call it.
 func (s *Segment) ForgetTxnIndex() {
 	s.index.Lock()
 	defer s.index.Unlock()

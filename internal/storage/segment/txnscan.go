@@ -102,18 +102,32 @@ func (w *txnScanner) run() (intact bool, err error) {
 			}
 		}
 		if corrupt || !w.follows(fr) {
-			if found, err := w.s.health.verifyAll(&w.s.files, w.f, w.pace); err != nil || found || corrupt || len(w.s.CorruptRanges()) > 0 {
+			// Headers cannot show whether a gap comes from compaction or from corruption.
+			found, err := w.s.health.verifyAll(&w.s.files, w.f, w.pace)
+			if err != nil {
 				return false, err
+			}
+			if found || corrupt || len(w.s.CorruptRanges()) > 0 {
+				return false, nil
 			}
 			w.verified = true
 		}
-		w.next, position = fr.last+1, fr.end()
+		w.next = fr.last + 1
+		position = fr.end()
 	}
 }
 
 // follows reports whether fr starts where the previous batch ended, or after a gap that needs no verification.
 func (w *txnScanner) follows(fr frame) bool {
-	return w.verified || fr.base == w.next || fr.magic < 2 && fr.base >= w.next || w.s.health.progress.Load() == nil && fr.base > w.next
+	switch {
+	case w.verified, fr.base == w.next:
+		return true
+	case fr.base < w.next:
+		return false
+	case fr.magic < 2: // the header of a wrapper has only its last offset
+		return true
+	}
+	return w.s.health.progress.Load() == nil // no byte awaits verification
 }
 
 // batch records a v2 batch. corrupt is true if the batch is corrupt.
@@ -123,16 +137,20 @@ func (w *txnScanner) batch(fr frame) (corrupt bool, err error) {
 	if head.IsControl() {
 		return w.marker(fr)
 	}
-	if _, isOpen := w.open[id]; isOpen == head.IsTransactional() || head.Count() == 0 { // compaction leaves headers without records
+	_, isOpen := w.open[id]
+	asExpected := isOpen == head.IsTransactional()
+	if asExpected || head.Count() == 0 { // compaction leaves headers without records
 		return false, nil
 	}
+	// A bit flip in the attributes or the producer ID could make a transaction seem to start or end here.
 	if ok, err := w.s.checksumValid(w.f, fr); !ok || err != nil {
 		return true, err
 	}
 	if !head.IsTransactional() {
 		return false, nil // the producer's open transaction must have ended
 	}
-	w.open[id], w.byFirst = fr.base, append(w.byFirst, OpenTxn{id, fr.base})
+	w.open[id] = fr.base
+	w.byFirst = append(w.byFirst, OpenTxn{id, fr.base})
 	return false, nil
 }
 
@@ -148,7 +166,8 @@ func (w *txnScanner) marker(fr frame) (corrupt bool, err error) {
 		return true, nil
 	}
 	t, ok := b.ControlType()
-	if !ok || t != record.ControlAbort && t != record.ControlCommit {
+	endsTxn := ok && (t == record.ControlAbort || t == record.ControlCommit)
+	if !endsTxn {
 		return false, nil
 	}
 	id := b.ProducerID()
@@ -158,7 +177,13 @@ func (w *txnScanner) marker(fr frame) (corrupt bool, err error) {
 		if len(w.byFirst) > 0 {
 			stable = w.byFirst[0].FirstOffset
 		}
-		w.aborted = append(w.aborted, ScannedTxn{id, first, fr.last, offsetOr(w.ended, id, -1), stable})
+		w.aborted = append(w.aborted, ScannedTxn{
+			ProducerID:  id,
+			FirstOffset: first,
+			LastOffset:  fr.last,
+			After:       offsetOr(w.ended, id, -1),
+			StableMax:   stable,
+		})
 	}
 	w.ended[id] = fr.last + 1
 	return false, nil
@@ -228,7 +253,9 @@ func (s *Segment) Headers(from, to int64, visit func(Header) bool) error {
 		h := Header{First: fr.base, Last: fr.last, Position: position, ProducerID: -1, Magic: int8(fr.magic)}
 		if fr.magic == 2 {
 			head := record.Batch(sc.block[position-sc.start:][:record.HeaderSize])
-			h.ProducerID, h.Transactional, h.Control = head.ProducerID(), head.IsTransactional(), head.IsControl()
+			h.ProducerID = head.ProducerID()
+			h.Transactional = head.IsTransactional()
+			h.Control = head.IsControl()
 		}
 		if !fr.corrupt && !visit(h) {
 			return nil

@@ -2,9 +2,7 @@ package segment
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
-	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -33,12 +31,15 @@ func (s *Segment) TxnIndexVerified() bool { return s.txnsVerified.Load() }
 // reads no batch for an entry that scanned, the result of ScanTxns, confirms. For a transaction that starts before this
 // segment it calls begins, which reports whether the producer's transaction could start at that offset. An error from
 // begins is returned.
-func (s *Segment) VerifyScannedTxnIndex(scanned []ScannedTxn, begins func(producerID, offset int64) (bool, error)) error {
+func (s *Segment) VerifyScannedTxnIndex(
+	scanned []ScannedTxn, begins func(producerID, offset int64) (bool, error),
+) error {
 	txns, err := s.loadWholeTxns()
 	if err != nil {
 		return err
 	}
-	p, position := txnVerifier{s: s, begins: begins}, int64(0)
+	p := txnVerifier{s: s, begins: begins}
+	position := int64(0)
 	err = s.eachTxn(txns, func(a AbortedTxn) error {
 		for len(scanned) > 0 && scanned[0].LastOffset < a.LastOffset {
 			scanned = scanned[1:]
@@ -93,7 +94,8 @@ func (s *Segment) checkTxnFileSize() error {
 	defer f.Close()
 	size, err := f.Size()
 	if torn := size % txnEntrySize; err == nil && torn != 0 {
-		err = &CorruptError{Path: f.Name(), Position: size - torn, Offset: -1, Err: badFrame("incomplete entry of %d bytes", torn)}
+		why := badFrame("incomplete entry of %d bytes", torn)
+		err = &CorruptError{Path: f.Name(), Position: size - torn, Offset: -1, Err: why}
 	}
 	return err
 }
@@ -104,7 +106,8 @@ func checkTxnEntry(a AbortedTxn, base int64) error {
 	case a.FirstOffset < 0 || a.FirstOffset >= a.LastOffset || !inRange(a.LastOffset, base):
 		return badFrame("invalid transaction offsets %d to %d", a.FirstOffset, a.LastOffset)
 	case a.LastStableOffset < 0 || a.LastStableOffset > a.LastOffset+1:
-		return badFrame("invalid last stable offset %d for the transaction that ends at offset %d", a.LastStableOffset, a.LastOffset)
+		return badFrame("invalid last stable offset %d for the transaction that ends at offset %d",
+			a.LastStableOffset, a.LastOffset)
 	}
 	return nil
 }
@@ -162,10 +165,13 @@ func (p txnVerifier) marker(a AbortedTxn) error {
 	if err == ErrNotFound {
 		return p.missing(a)
 	}
-	if err != nil || fr.corrupt || p.allowGaps && fr.base > a.LastOffset {
+	inAllowedGap := p.allowGaps && fr.base > a.LastOffset
+	if err != nil || fr.corrupt || inAllowedGap {
 		return err
 	}
-	if fr.last != a.LastOffset || fr.magic != 2 || fr.size > maxMarker || !b.IsControl() || b.ProducerID() != a.ProducerID || !isAbort(b) {
+	// b is nil for older formats and cut off for large batches, so the frame is checked first.
+	mayBeMarker := fr.last == a.LastOffset && fr.magic == 2 && fr.size <= maxMarker
+	if !mayBeMarker || !isAbortOf(b, a.ProducerID) {
 		return badFrame("no ABORT marker of producer %d at offset %d", a.ProducerID, a.LastOffset)
 	}
 	return nil
@@ -207,6 +213,10 @@ func (s *Segment) headAt(f *openFile, offset int64) (frame, record.Batch, error)
 	}
 }
 
+func isAbortOf(b record.Batch, producerID int64) bool {
+	return b.IsControl() && b.ProducerID() == producerID && isAbort(b)
+}
+
 func isAbort(b record.Batch) bool {
 	t, ok := b.ControlType()
 	return ok && t == record.ControlAbort
@@ -226,7 +236,7 @@ func (s *Segment) TxnMayBegin(producerID, offset int64) (bool, error) {
 		return true, nil
 	case err != nil || fr.corrupt:
 		return err == nil, err
-	case fr.base != offset:
+	case fr.base != offset: // the offset is in a gap, or else inside a batch
 		return fr.base > offset, nil
 	case fr.magic != 2:
 		return false, nil
@@ -241,12 +251,8 @@ func (s *Segment) ReplaceAborted(list []AbortedTxn) error {
 	if s.cfg.ReadOnly {
 		return ErrReadOnly
 	}
-	last := int64(math.MinInt64)
-	for _, a := range list {
-		if a.LastOffset <= last {
-			return fmt.Errorf("aborted transaction ends at offset %d, which is not after the previous one at %d", a.LastOffset, last)
-		}
-		last = a.LastOffset
+	if err := checkTxnOrder(list); err != nil {
+		return err
 	}
 	s.index.Lock()
 	defer s.index.Unlock()
