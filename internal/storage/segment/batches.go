@@ -82,7 +82,8 @@ func newBatchReader(files *fileSet, quarantine *corruptRanges, f *openFile, from
 // release frees the buffer. A later read takes a new one.
 func (r *batchReader) release() {
 	putChunk(r.chunk)
-	r.chunk, r.n = nil, 0
+	r.chunk = nil
+	r.n = 0
 }
 
 // next returns the next batch, or io.EOF at the limit. It skips quarantined ranges. After an invalid batch the reader's
@@ -90,7 +91,8 @@ func (r *batchReader) release() {
 func (r *batchReader) next() (Located, error) {
 	if r.quarantine != nil {
 		for d, ok := r.quarantine.at(r.position); ok; d, ok = r.quarantine.at(r.position) {
-			r.position, r.last = d.end(), d.End-1
+			r.position = d.end()
+			r.last = d.End - 1
 		}
 	}
 	left := r.limit - r.position
@@ -135,8 +137,8 @@ func (r *batchReader) bytes(n int64) ([]byte, error) {
 	return r.chunk[:r.n], err
 }
 
-// fill makes the chunk hold size bytes from the reader's position. It keeps those that are buffered, unless it has to wait
-// for a thread.
+// fill makes the chunk hold size bytes from the reader's position. It keeps those that are buffered, unless it has to
+// wait for a thread.
 func (r *batchReader) fill(size int64) error {
 	if r.pace != nil {
 		if err := r.pace(int(size) - len(r.buffered())); err != nil {
@@ -164,7 +166,8 @@ func (r *batchReader) rebase(size int64) (kept int) {
 		defer putChunk(r.chunk)
 		r.chunk = getChunk(size)
 	}
-	r.start, r.n = r.position, 0
+	r.start = r.position
+	r.n = 0
 	return copy(r.chunk, have)
 }
 

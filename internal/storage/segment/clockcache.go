@@ -1,8 +1,11 @@
 package segment
 
 import (
+	"fmt"
 	"sync"
 	"sync/atomic"
+
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // A clockCache evicts entries that were not used recently, with the CLOCK (second chance) algorithm. Using an entry
@@ -103,7 +106,19 @@ func (c *clockCache) dropLocked(s *slot) evict {
 	return s.drop()
 }
 
+// checkHoldsLocked checks that s is in the ring at its index. Otherwise its removal would drop another slot, whose
+// descriptor or memory would then never be freed.
+func (c *clockCache) checkHoldsLocked(s *slot) error {
+	if c.ring[s.index] != s {
+		return fmt.Errorf("cache slot %d belongs to another entry", s.index)
+	}
+	return nil
+}
+
 func (c *clockCache) removeLocked(s *slot) {
+	if invariant.Enabled() {
+		invariant.Assert(c.checkHoldsLocked(s))
+	}
 	last := len(c.ring) - 1
 	c.ring[s.index] = c.ring[last]
 	c.ring[s.index].index = s.index

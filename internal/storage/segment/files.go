@@ -117,7 +117,8 @@ func (n *fileSet) renameLocked(dir, from, to string) error {
 			return err
 		}
 	}
-	n.path.dir, n.path.suffix = dir, to
+	n.path.dir = dir
+	n.path.suffix = to
 	n.renamed.Store(true)
 	return nil
 }

@@ -70,7 +70,8 @@ func (ps *pageSet[E]) list() []*page[E] {
 	return *list
 }
 
-// addPage caches a page. An earlier copy, which is shorter if the file has grown, is no longer used and so gets evicted.
+// addPage caches a page. An earlier copy, which is shorter if the file has grown, is no longer used and so gets
+// evicted.
 func addPage[E entry[E]](ps *pageSet[E], r entryRun[E]) {
 	p := &page[E]{entryRun: r}
 	p.slot.cost = slotBytes + int64(cap(r.entries)*ps.layout.memory)
@@ -112,7 +113,8 @@ func readPage[E entry[E]](v *indexView[E], first int) (entryRun[E], error) {
 		return entryRun[E]{}, err
 	}
 	defer f.Close()
-	position, size := int64(first)*int64(l.size), (min(pageEntries, v.first-first)+1)*l.size
+	position := int64(first) * int64(l.size)
+	size := (min(pageEntries, v.first-first) + 1) * l.size
 	read := diskqueue.BeginRead(f, position, int64(size), nil)
 	block := blocks.Get().(*[blockSize]byte)
 	defer blocks.Put(block)
@@ -125,11 +127,18 @@ func readPage[E entry[E]](v *indexView[E], first int) (entryRun[E], error) {
 		return entryRun[E]{}, err
 	}
 	entries, ordered := parseOrdered(l, b)
-	if !ordered || v.sums != nil && v.sums[first/pageEntries] != crc32c.Checksum(b) {
+	if !ordered {
 		return entryRun[E]{}, errBadIndex
 	}
-	r, next := entryRun[E]{first, entries}, v.tail.entries[0]
-	if r.lastNumber() == v.first && next != r.last() || r.lastNumber() < v.first && !next.follows(r.last()) {
+	if v.sums != nil && v.sums[first/pageEntries] != crc32c.Checksum(b) {
+		return entryRun[E]{}, errBadIndex
+	}
+	r := entryRun[E]{first, entries}
+	next := v.tail.entries[0]
+	// The last entry of the last page is also the first one of the tail.
+	differsFromTail := r.lastNumber() == v.first && next != r.last()
+	overtakesTail := r.lastNumber() < v.first && !next.follows(r.last())
+	if differsFromTail || overtakesTail {
 		return entryRun[E]{}, errBadIndex
 	}
 	return r, nil

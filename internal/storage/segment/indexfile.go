@@ -38,14 +38,29 @@ type layout[E entry[E]] struct {
 }
 
 var (
-	offsetLayout = &layout[offsetEntry]{IndexFile, offsetEntrySize, 8, parseOffsetEntry, beforeOffsets, true}
-	timeLayout   = &layout[timeEntry]{TimeIndexFile, timeEntrySize, 16, parseTimeEntry, beforeTimes, false}
+	offsetLayout = &layout[offsetEntry]{
+		kind:    IndexFile,
+		size:    offsetEntrySize,
+		memory:  8,
+		parse:   parseOffsetEntry,
+		before:  beforeOffsets,
+		padding: true,
+	}
+	timeLayout = &layout[timeEntry]{
+		kind:   TimeIndexFile,
+		size:   timeEntrySize,
+		memory: 16,
+		parse:  parseTimeEntry,
+		before: beforeTimes,
+	}
 )
 
-// decodeIndex reads an index file of the given size. Entries must be in order and satisfy accept. They may be followed by
-// the zeros that Kafka leaves after a crash, if the layout allows padding. For any other content sound is false, and no
-// entry of the file may be trusted.
-func decodeIndex[E entry[E]](l *layout[E], r io.ReaderAt, size int64, accept func(E) bool) (entries []E, sound bool, err error) {
+// decodeIndex reads an index file of the given size. Entries must be in order and satisfy accept. They may be followed
+// by the zeros that Kafka leaves after a crash, if the layout allows padding. For any other content sound is false, and
+// no entry of the file may be trusted.
+func decodeIndex[E entry[E]](
+	l *layout[E], r io.ReaderAt, size int64, accept func(E) bool,
+) (entries []E, sound bool, err error) {
 	if size%int64(l.size) != 0 {
 		return nil, false, nil
 	}
@@ -136,7 +151,8 @@ func parseOrdered[E entry[E]](l *layout[E], b []byte) (entries []E, ordered bool
 		if !e.follows(last) {
 			return nil, false
 		}
-		entries[i], last = e, e
+		entries[i] = e
+		last = e
 	}
 	return entries, true
 }
@@ -152,8 +168,8 @@ func appendEntries[E entry[E]](b []byte, entries []E) []byte {
 	return b
 }
 
-// readEntriesAt fills b from the index file, starting with entry first. The file is opened for each read, because a page
-// serves megabytes of the log and descriptors can be scarce.
+// readEntriesAt fills b from the index file, starting with entry first. The file is opened for each read, because a
+// page serves megabytes of the log and descriptors can be scarce.
 func readEntriesAt[E entry[E]](l *layout[E], s *Segment, b []byte, first int) error {
 	f, err := s.files.open(l.kind, os.O_RDONLY)
 	if err != nil {
@@ -180,8 +196,8 @@ func writeUnstored[E entry[E]](l *layout[E], f vfs.File, x *pagedIndex[E]) error
 	return err
 }
 
-// storeIndex writes the unstored entries of x to the index file. If trim is true, it also truncates the file after the last
-// entry. changed reports whether the file needs a sync.
+// storeIndex writes the unstored entries of x to the index file. If trim is true, it also truncates the file after the
+// last entry. changed reports whether the file needs a sync.
 func storeIndex[E entry[E]](l *layout[E], s *Segment, x *pagedIndex[E], trim bool) (changed bool, err error) {
 	f, err := s.files.open(l.kind, os.O_RDWR|os.O_CREATE)
 	if err != nil {

@@ -25,7 +25,10 @@ func (s *Segment) loadLocked() (*indexes, error) {
 	if err := openIndex(&idx.times, s, timeLayout); err != nil {
 		return nil, err
 	}
-	if !s.coversLogLocked(idx) || idx.lastTime() == beforeTimes && s.hasTimestamp() {
+	if !s.coversLogLocked(idx) {
+		return nil, errBadIndex
+	}
+	if idx.lastTime() == beforeTimes && s.hasTimestamp() { // sealing would have added an entry
 		return nil, errBadIndex
 	}
 	s.idx.Store(idx)
@@ -33,14 +36,15 @@ func (s *Segment) loadLocked() (*indexes, error) {
 	return idx, nil
 }
 
-// maxUnindexed is the number of bytes by which the end of a log may exceed the index interval without an entry. Kafka up
-// to 4.0 wrote at most one entry for all batches of a follower's fetch.
+// maxUnindexed is the number of bytes by which the end of a log may exceed the index interval without an entry. Kafka
+// up to 4.0 wrote at most one entry for all batches of a follower's fetch.
 const maxUnindexed = 16 << 20
 
 // coversLogLocked reports whether the offset index ends within the log and near its end. A truncated index would give
 // correct results, but every lookup would scan the rest of the segment.
 func (s *Segment) coversLogLocked(idx *indexes) bool {
-	position, size := int64(idx.lastOffset().position), s.size.Load()
+	position := int64(idx.lastOffset().position)
+	size := s.size.Load()
 	near := size - int64(s.cfg.IndexIntervalBytes) - maxUnindexed
 	if position >= near || idx.offsets.stored >= s.cfg.maxOffsetEntries() {
 		return position < size
@@ -66,8 +70,8 @@ func openIndex[E entry[E]](x *pagedIndex[E], s *Segment, l *layout[E]) error {
 	return nil
 }
 
-// readIndexEnd returns the last endEntries entries of an index file. The error is errBadIndex if they are not in order, or
-// if the file is missing although the segment has batches.
+// readIndexEnd returns the last endEntries entries of an index file. The error is errBadIndex if they are not in order,
+// or if the file is missing although the segment has batches.
 func readIndexEnd[E entry[E]](l *layout[E], s *Segment) (r entryRun[E], err error) {
 	f, err := s.files.open(l.kind, os.O_RDONLY)
 	switch {
@@ -83,7 +87,9 @@ func readIndexEnd[E entry[E]](l *layout[E], s *Segment) (r entryRun[E], err erro
 	if err != nil {
 		return r, err
 	}
-	if size%int64(l.size) != 0 || size>>31 != 0 {
+	endsInsideEntry := size%int64(l.size) != 0
+	tooLarge := size>>31 != 0
+	if endsInsideEntry || tooLarge {
 		return r, errBadIndex
 	}
 	count := int(size) / l.size

@@ -55,8 +55,8 @@ func entriesUpTo[E entry[E]](v *indexView[E], key func(E) int64, target int64) (
 	return r, err
 }
 
-// entriesAround returns the page or the tail that has both the last entry whose key is at most target and the next one, as far
-// as they exist. It takes no lock and does not allocate unless it has to read.
+// entriesAround returns the page or the tail that has both the last entry whose key is at most target and the next one,
+// as far as they exist. It takes no lock and does not allocate unless it has to read.
 func entriesAround[E entry[E]](v *indexView[E], key func(E) int64, target int64) (entryRun[E], error) {
 	tail := v.tail.view()
 	if v.first == 0 || key(tail[0]) <= target {
@@ -96,11 +96,14 @@ type searchGap struct {
 func (g *searchGap) narrow(first, last int, firstKey, lastKey, target int64) (found bool) {
 	switch {
 	case lastKey <= target:
-		g.low, g.lowKey, g.lowSpan = last, lastKey, lastKey-firstKey
+		g.low = last
+		g.lowKey = lastKey
+		g.lowSpan = lastKey - firstKey
 	case firstKey <= target || first == 0:
 		return true
 	case first < g.high:
-		g.high, g.highKey = first, firstKey
+		g.high = first
+		g.highKey = firstKey
 	}
 	return false
 }

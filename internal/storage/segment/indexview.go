@@ -1,11 +1,13 @@
 package segment
 
 import (
+	"fmt"
 	"hash/crc32"
 	"slices"
 	"sync/atomic"
 
 	"github.com/gregor-kafka/gregor/internal/storage/crc32c"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // keptEntries is the number of entries that stay in memory after they are written, so that readers near the end of the
@@ -20,8 +22,8 @@ const keptEntries = 36
 // Each page also has the first entry after it, so any two neighbors are on one page. Only the tail of a view changes,
 // and only by growing.
 //
-// The larger operations of the generic types are functions, because methods would be compiled again in every package that uses
-// a Segment.
+// The larger operations of the generic types are functions, because methods would be compiled again in every package
+// that uses a Segment.
 type indexView[E entry[E]] struct {
 	first int // Invariant: if first > 0, the tail is not empty and its first entry is in the file
 	tail  table[E]
@@ -45,10 +47,21 @@ func (v *indexView[E]) last(none E) E {
 
 // withTail returns a view with the pages of v, and a copy of tail that starts at entry first and has room for more.
 func (v *indexView[E]) withTail(first int, tail []E, room int) *indexView[E] {
+	if invariant.Enabled() {
+		invariant.Assert(checkTail(first, len(tail)))
+	}
 	next := &indexView[E]{first: first, pages: v.pages, sums: v.sums}
 	next.tail.entries = make([]E, len(tail)+room)
 	next.tail.n.Store(int32(copy(next.tail.entries, tail)))
 	return next
+}
+
+// checkTail checks that a view with pages has a tail, from which every search starts.
+func checkTail(first, tailCount int) error {
+	if first > 0 && tailCount == 0 {
+		return fmt.Errorf("index with %d paged entries has no tail", first)
+	}
+	return nil
 }
 
 // encodeIndex returns the whole index in the format of its file. It bypasses the cache.
@@ -122,7 +135,8 @@ func extendSums[E entry[E]](l *layout[E], sums []uint32, r entryRun[E]) []uint32
 		}
 		n := min(pageEntries-at%pageEntries, r.lastNumber()-at)
 		sums[len(sums)-1] = crc32.Update(sums[len(sums)-1], crc32c.Table, b[l.size:(n+1)*l.size])
-		at, b = at+n, b[n*l.size:]
+		at += n
+		b = b[n*l.size:]
 	}
 	return sums
 }

@@ -13,7 +13,8 @@ type Place struct {
 // Floor returns the index of the segment with the largest base offset at or below offset, or -1 if there is none.
 // The segments must be sorted by base offset.
 func Floor(segments []*Segment, offset int64) int {
-	below, n := -1, len(segments)
+	below := -1
+	n := len(segments)
 	for below+1 < n { // every read calls this, and slices.BinarySearchFunc takes twice as long
 		if i := int(uint(below+n) >> 1); segments[i].BaseOffset() <= offset {
 			below = i

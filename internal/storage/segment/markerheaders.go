@@ -9,8 +9,8 @@ import (
 // MarkerHeaders is for a search for transaction markers in bytes that may be unverified. It calls visit for each batch
 // from a position on, until visit returns false. cost is about the number of bytes that the disk reads for the batch.
 //
-// It verifies the checksum of each batch that is small enough to be a marker, and reads only the header of a larger one.
-// A corrupt length can therefore hide a marker, which the caller must detect as a gap in the offsets. Any other
+// It verifies the checksum of each batch that is small enough to be a marker, and reads only the header of a larger
+// one. A corrupt length can therefore hide a marker, which the caller must detect as a gap in the offsets. Any other
 // corruption that it meets is an error, but is not quarantined.
 func (s *Segment) MarkerHeaders(position int64, visit func(h BatchHeader, cost int) bool) error {
 	f, err := s.log.acquire()
@@ -37,7 +37,9 @@ func (s *Segment) MarkerHeaders(position int64, visit func(h BatchHeader, cost i
 		if !visit(sc.header(fr), min(fr.size, maxMarker)) {
 			return nil
 		}
-		position, last, sc.large = fr.end(), fr.last, fr.size > maxMarker
+		position = fr.end()
+		last = fr.last
+		sc.large = fr.size > maxMarker
 	}
 }
 

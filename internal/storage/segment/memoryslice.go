@@ -18,7 +18,8 @@ type memoryFile struct {
 // MemorySlice returns a Slice of bytes that are in no local file. The pieces are consecutive, start with the batch
 // first, and must not change. Releasing the slice calls release.
 func MemorySlice(first BatchPosition, pieces [][]byte, release func()) Slice {
-	sl := Slice{first: first, file: &openFile{File: &memoryFile{start: first.Position, pieces: pieces, release: release}}}
+	file := &memoryFile{start: first.Position, pieces: pieces, release: release}
+	sl := Slice{first: first, file: &openFile{File: file}}
 	sl.file.refs.Store(1)
 	for _, piece := range pieces {
 		sl.size += len(piece)
@@ -37,7 +38,8 @@ func SlicePieces(sl Slice) iter.Seq[[]byte] {
 // between yields at most size bytes from a position on.
 func (f *memoryFile) between(position int64, size int) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
-		skip, left := int(position-f.start), size
+		skip := int(position - f.start)
+		left := size
 		for _, piece := range f.pieces {
 			if skip >= len(piece) {
 				skip -= len(piece)
@@ -47,7 +49,8 @@ func (f *memoryFile) between(position int64, size int) iter.Seq[[]byte] {
 			if left == 0 || !yield(piece) {
 				return
 			}
-			skip, left = 0, left-len(piece)
+			skip = 0
+			left -= len(piece)
 		}
 	}
 }

@@ -24,7 +24,9 @@ func (s *Segment) ReadBytes(p []byte, position int64) error {
 // they are in memory. A missing index has 0 bytes.
 func (s *Segment) IndexSizes() (offsets, times int64, err error) {
 	if idx := s.idx.Load(); idx != nil {
-		return int64(idx.offsets.Load().count()) * offsetEntrySize, int64(idx.times.Load().count()) * timeEntrySize, nil
+		offsets = int64(idx.offsets.Load().count()) * offsetEntrySize
+		times = int64(idx.times.Load().count()) * timeEntrySize
+		return offsets, times, nil
 	}
 	if offsets, err = s.files.size(IndexFile); err == nil {
 		times, err = s.files.size(TimeIndexFile)
@@ -32,13 +34,15 @@ func (s *Segment) IndexSizes() (offsets, times int64, err error) {
 	return offsets, times, err
 }
 
-// LastIndexed returns the last position and the last offset in the index files on disk, or -1 if there is none. A .log file
-// that ends before them has lost data.
+// LastIndexed returns the last position and the last offset in the index files on disk, or -1 if there is none. A .log
+// file that ends before them has lost data.
 func (s *Segment) LastIndexed() (position, offset int64, err error) {
-	position, offset = -1, -1
+	position = -1
+	offset = -1
 	offsets, err := lastEntries(offsetLayout, s)
 	if n := len(offsets); n > 0 {
-		position, offset = int64(offsets[n-1].position), s.base+int64(offsets[n-1].offset)
+		position = int64(offsets[n-1].position)
+		offset = s.base + int64(offsets[n-1].offset)
 	}
 	times, timesErr := lastEntries(timeLayout, s)
 	if n := len(times); n > 0 {
@@ -57,13 +61,14 @@ func lastEntries[E entry[E]](l *layout[E], s *Segment) ([]E, error) {
 	return entries, err
 }
 
-// TimeIndexHas reports whether the time index has an entry with the given last offset and maximum timestamp. Such an entry
-// confirms the true offsets of a batch whose base offset, which has no checksum, may be corrupt. The offset index is
-// not used, because after a crash it may still have entries for truncated batches, and those cannot be distinguished
+// TimeIndexHas reports whether the time index has an entry with the given last offset and maximum timestamp. Such an
+// entry confirms the true offsets of a batch whose base offset, which has no checksum, may be corrupt. The offset index
+// is not used, because after a crash it may still have entries for truncated batches, and those cannot be distinguished
 // from entries for the batches that replaced them.
 func (s *Segment) TimeIndexHas(last, timestamp int64) (bool, error) {
 	times, _, _, err := loadIndex(timeLayout, s, func(timeEntry) bool { return true })
 	return slices.ContainsFunc(times, func(e timeEntry) bool {
-		return e.timestamp == timestamp && s.base+int64(e.offset) == last && e.offset != 0 // an entry torn by a crash has offset 0
+		mayBeTorn := e.offset == 0 // a crash can leave zeros in the second half of an entry
+		return e.timestamp == timestamp && s.base+int64(e.offset) == last && !mayBeTorn
 	}), err
 }

@@ -111,7 +111,7 @@ func (s *Segment) Read(start int64, maxBytes int, maxPosition int64, first First
 		return Slice{}, err
 	}
 	var fr frame
-	if s.health.progress.Load() == nil {
+	if s.health.progress.Load() == nil { // every byte is verified, or quarantine is off
 		fr, err = s.locate(f, start, 0)
 	} else {
 		fr, err = s.verifiedFrame(f, start, maxBytes)
@@ -135,7 +135,8 @@ func (s *Segment) Read(start int64, maxBytes int, maxPosition int64, first First
 	sl := Slice{file: f, size: size, first: fr.location()}
 	if s.log.cache.crowded() {
 		f.release()
-		sl.file, sl.scarce = nil, &s.log
+		sl.file = nil
+		sl.scarce = &s.log
 	}
 	return sl, nil
 }
@@ -241,7 +242,8 @@ func (s *Segment) searchFrom(f *openFile, idx *indexes, e offsetEntry, offset, f
 func (s *Segment) newestFrame(sc *scanner, offset, from int64) (frame, bool) {
 	newest := s.newest.Load()
 	position := int64(uint32(newest))
-	if newest == 0 || s.base+int64(newest>>32) != offset || position < from || sc.quarantine != nil {
+	isNewest := newest != 0 && s.base+int64(newest>>32) == offset
+	if !isNewest || position < from || sc.quarantine != nil {
 		return frame{}, false
 	}
 	sc.large = true // reads only the header
@@ -331,7 +333,8 @@ func (s *Segment) scan(sc *scanner, position, offset int64) (frame, error) {
 		case f.last >= offset:
 			return f, nil
 		}
-		position, last = f.end(), f.last
+		position = f.end()
+		last = f.last
 	}
 }
 
@@ -400,13 +403,19 @@ func (s *Segment) endWith(f *openFile, idx *indexes) (next, position int64, err 
 		}
 	}
 	fr, err := s.scan(&sc, 0, s.base)
-	if err == ErrNotFound || err == errTorn && s.health.scope.Load() == nil {
+	if err == ErrNotFound || s.endsAtTornBatch(err) {
 		return s.base, 0, nil
 	}
 	if err != nil {
 		return 0, 0, err
 	}
 	return s.walkToEnd(&sc, fr)
+}
+
+// endsAtTornBatch reports whether err stands for an incomplete batch that simply ends the segment. With quarantine on
+// such a batch is corruption, because its offsets may have been acknowledged.
+func (s *Segment) endsAtTornBatch(err error) bool {
+	return err == errTorn && s.health.scope.Load() == nil
 }
 
 // walkToEnd advances from fr and returns the offset and position after the last complete batch.
@@ -417,7 +426,7 @@ func (s *Segment) walkToEnd(sc *scanner, fr frame) (next, position int64, err er
 			err = s.follows(f, fr.last)
 		}
 		switch {
-		case err == io.EOF || err == errTorn && s.health.scope.Load() == nil:
+		case err == io.EOF || s.endsAtTornBatch(err):
 			return fr.last + 1, fr.end(), nil
 		case isBadFrame(err):
 			return 0, 0, s.files.corrupt(fr.end(), fr.last+1, err)

@@ -9,8 +9,8 @@ import (
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
-// Any number of requests can wait for a disk. Readers therefore free their buffer before they wait for a thread, and take
-// one when they have the thread; see diskqueue.BeginRead.
+// Any number of requests can wait for a disk. Readers therefore free their buffer before they wait for a thread, and
+// take one when they have the thread; see diskqueue.BeginRead.
 
 var (
 	chunks = sync.Pool{New: func() any { return new([chunkSize]byte) }}

@@ -69,7 +69,8 @@ func (sc *scanner) fill(position, left int64) error {
 		sc.block = blocks.Get().(*[blockSize]byte)
 	}
 	n, err := read.Finish(sc.block[:want], position)
-	sc.start, sc.n = position, n
+	sc.start = position
+	sc.n = n
 	if int64(n) < want {
 		if err == io.EOF { // the file was truncated after limit was set
 			return errTorn

@@ -37,8 +37,8 @@ type Config struct {
 	onReadError *func(error) // a pointer, so that Config, which is public, stays comparable
 }
 
-// WithReadErrors returns c with a function that is called when reading a Slice fails. That happens on any goroutine, after
-// the read that made the slice has returned.
+// WithReadErrors returns c with a function that is called when reading a Slice fails. That happens on any goroutine,
+// after the read that made the slice has returned.
 func WithReadErrors(c Config, report func(error)) Config {
 	c.onReadError = &report
 	return c
@@ -124,9 +124,13 @@ type Segment struct {
 
 func newSegment(fsys vfs.FS, dir string, base int64, cfg Config) *Segment {
 	s := &Segment{base: base, cfg: cfg.withDefaults()}
-	s.files.fs, s.files.base = fsys, base
-	s.files.path.dir, s.files.path.suffix = filepath.Clean(dir), s.cfg.Suffix
-	s.log.cache, s.log.opener, s.log.onReadError = s.cfg.Files, s.openLog, s.cfg.onReadError
+	s.files.fs = fsys
+	s.files.base = base
+	s.files.path.dir = filepath.Clean(dir)
+	s.files.path.suffix = s.cfg.Suffix
+	s.log.cache = s.cfg.Files
+	s.log.opener = s.openLog
+	s.log.onReadError = s.cfg.onReadError
 	s.health.segment = s
 	return s
 }
@@ -145,7 +149,7 @@ func Create(fsys vfs.FS, dir string, base int64, cfg Config, now time.Time) (*Se
 	}
 	f.Close()
 	if err == nil {
-		err = s.files.remove(TxnIndexFile)
+		err = s.files.remove(TxnIndexFile) // a deleted segment may have left one under the same name
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.Remove())
@@ -162,7 +166,9 @@ func (s *Segment) begin(now time.Time) {
 	s.txns.Store(noTxns)
 	s.txnsVerified.Store(true)
 	s.txnsComplete.Store(true)
-	s.index.owned, s.index.noFiles, s.index.noTxnFile = true, true, true
+	s.index.owned = true
+	s.index.noFiles = true
+	s.index.noTxnFile = true
 	s.stamps.begin(s.base)
 	s.health.mu.verified = true
 	s.dirty.Store(true)
@@ -258,7 +264,8 @@ func (s *Segment) SetIndexLimits(intervalBytes, maxIndexSize int) {
 	cfg := Config{IndexIntervalBytes: intervalBytes, MaxIndexSize: maxIndexSize}.withDefaults()
 	s.index.Lock()
 	defer s.index.Unlock()
-	s.cfg.IndexIntervalBytes, s.cfg.MaxIndexSize = cfg.IndexIntervalBytes, cfg.MaxIndexSize
+	s.cfg.IndexIntervalBytes = cfg.IndexIntervalBytes
+	s.cfg.MaxIndexSize = cfg.MaxIndexSize
 }
 
 // IndexFull reports whether an index has no room for another entry, so that the log must roll. Only the writer may call
@@ -316,7 +323,9 @@ func (s *Segment) own(idx *indexes) bool {
 	s.index.Lock()
 	defer s.index.Unlock()
 	current := s.idx.Load()
-	if idx.generation != s.index.generation || current != nil && current != idx {
+	rebuilt := idx.generation != s.index.generation
+	reloaded := current != nil && current != idx
+	if rebuilt || reloaded {
 		return false
 	}
 	s.cfg.Indexes.cache.remove(&idx.slot)

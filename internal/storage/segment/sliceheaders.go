@@ -22,8 +22,8 @@ type BatchHeader struct {
 	Empty                  bool // compaction has removed all records
 }
 
-// SliceHeaders calls yield for each complete batch of the slice, until it returns false. It reads only the headers of large
-// batches, and does not allocate.
+// SliceHeaders calls yield for each complete batch of the slice, until it returns false. It reads only the headers of
+// large batches, and does not allocate.
 func SliceHeaders(sl Slice, yield func(BatchHeader) bool) error {
 	if sl.size == 0 {
 		return nil
@@ -71,12 +71,14 @@ func (sc *scanner) header(f frame) BatchHeader {
 
 // SliceContains reports whether other is a part of the slice.
 func SliceContains(sl, other Slice) bool {
-	return sl.file == other.file && sl.scarce == other.scarce &&
-		other.Position() >= sl.Position() && other.Position()+int64(other.size) <= sl.Position()+int64(sl.size)
+	sameFile := sl.file == other.file && sl.scarce == other.scarce
+	startsWithin := other.Position() >= sl.Position()
+	endsWithin := other.Position()+int64(other.size) <= sl.Position()+int64(sl.size)
+	return sameFile && startsWithin && endsWithin
 }
 
-// SliceFrom returns the part of the slice that starts with one of its batches. The result replaces the original: release only
-// one of them.
+// SliceFrom returns the part of the slice that starts with one of its batches. The result replaces the original:
+// release only one of them.
 func SliceFrom(sl Slice, b BatchPosition) Slice {
 	sl.size -= int(b.Position - sl.first.Position)
 	sl.first = b

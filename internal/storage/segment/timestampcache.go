@@ -40,7 +40,10 @@ type shownMax struct {
 func unknownMax(base int64) maxTimestamp { return maxTimestamp{timestamp: -1, offset: base} }
 
 // begin initializes t for an empty segment that is not shared yet.
-func (t *timestamps) begin(base int64) { t.max, t.maxKnown = unknownMax(base), true }
+func (t *timestamps) begin(base int64) {
+	t.max = unknownMax(base)
+	t.maxKnown = true
+}
 
 // add accounts for a newly appended batch.
 func (t *timestamps) add(f frame) {
@@ -62,7 +65,8 @@ func (t *timestamps) largest() (m maxTimestamp, known bool) {
 func (t *timestamps) set(m maxTimestamp) {
 	t.Lock()
 	defer t.Unlock()
-	t.max, t.maxKnown = m, true
+	t.max = m
+	t.maxKnown = true
 }
 
 // truncate clears the values other than max that may describe batches at or after position.
@@ -71,7 +75,8 @@ func (t *timestamps) truncate(position int64) {
 	defer t.Unlock()
 	t.firstKnown = false
 	t.shown = shownMax{}
-	t.recalled, t.verified = 0, 0
+	t.recalled = 0
+	t.verified = 0
 	t.unchecked.end = min(t.unchecked.end, position)
 }
 
@@ -80,7 +85,9 @@ func (t *timestamps) learn(m maxTimestamp, unchecked uncheckedRange) {
 	t.Lock()
 	defer t.Unlock()
 	if !t.maxKnown {
-		t.max, t.maxKnown, t.unchecked = m, true, unchecked
+		t.max = m
+		t.maxKnown = true
+		t.unchecked = unchecked
 	}
 }
 
@@ -90,9 +97,12 @@ func (t *timestamps) learnRebuilt(m maxTimestamp) {
 	t.Lock()
 	defer t.Unlock()
 	if !t.maxKnown || m.timestamp > t.max.timestamp {
-		t.max, t.maxKnown = m, true
+		t.max = m
+		t.maxKnown = true
 	}
-	t.recalled, t.verified, t.unchecked = 0, 0, uncheckedRange{}
+	t.recalled = 0
+	t.verified = 0
+	t.unchecked = uncheckedRange{}
 }
 
 // learnVerified accounts for the timestamp of a batch that has passed a verification.
@@ -121,7 +131,8 @@ func (t *timestamps) confirmation() confirmation {
 func (t *timestamps) forgetMax() {
 	t.Lock()
 	defer t.Unlock()
-	t.maxKnown, t.recalled = false, 0
+	t.maxKnown = false
+	t.recalled = 0
 	t.shown = shownMax{}
 }
 
@@ -151,7 +162,8 @@ func (t *timestamps) ofFirst() (timestamp int64, known bool) {
 func (t *timestamps) learnFirst(timestamp int64) {
 	t.Lock()
 	defer t.Unlock()
-	t.first, t.firstKnown = timestamp, true
+	t.first = timestamp
+	t.firstKnown = true
 }
 
 // KnownTimestamp returns the largest timestamp of the segment's records if that takes no I/O, and otherwise 0.

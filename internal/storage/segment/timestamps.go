@@ -52,9 +52,11 @@ func (s *Segment) timeIndexEndValid(idx *indexes) (checked int64, indexOnly, val
 		return 0, false, false
 	}
 	defer f.release()
-	e, tail := idx.lastTime(), int64(max(0, idx.lastOffset().position))
+	e := idx.lastTime()
+	tail := int64(max(0, idx.lastOffset().position))
 	scan := func(start int64) (stop int64, larger bool) {
-		stop, larger, _ = s.findLarger(f, uncheckedRange{start, start + tailSize, e.timestamp}) // the rest stays unchecked
+		r := uncheckedRange{start: start, end: start + tailSize, timestamp: e.timestamp}
+		stop, larger, _ = s.findLarger(f, r) // after an error, the rest stays unchecked
 		return stop, larger
 	}
 	if e == beforeTimes { // the index is empty if all messages have format v0
@@ -111,7 +113,8 @@ func (s *Segment) maxShown() (maxTimestamp, error) {
 	}
 	seen := s.stamps.shownSoFar()
 	if seen.position == 0 {
-		seen.max, seen.last = unknownMax(s.base), s.base-1
+		seen.max = unknownMax(s.base)
+		seen.last = s.base - 1
 	} else if seen.position >= s.size.Load() {
 		return seen.max, nil
 	}
@@ -287,8 +290,8 @@ func (s *Segment) timeEntryPosition(f *openFile, idx *indexes, e timeEntry) (int
 	return fr.position, nil
 }
 
-// timeEntryFrame returns the batch that a time index entry points to, or errBadIndex if the two do not match. If the log
-// has lost the batch of a built entry, the result is the zero frame, whose position is the start of the segment.
+// timeEntryFrame returns the batch that a time index entry points to, or errBadIndex if the two do not match. If the
+// log has lost the batch of a built entry, the result is the zero frame, whose position is the start of the segment.
 func (s *Segment) timeEntryFrame(f *openFile, idx *indexes, e timeEntry) (frame, error) {
 	fr, err := s.locate(f, s.base+int64(e.offset), 0)
 	switch {
@@ -329,7 +332,8 @@ func (s *Segment) MaxTimestampRecord() (t TimestampOffset, ok bool, err error) {
 		return t, false, err
 	}
 	idx := s.idx.Load()
-	if idx == nil || !idx.built && m == s.maxOf(idx) { // the entry may point to a later batch with the same timestamp
+	mayComeFromFile := idx == nil || !idx.built && m == s.maxOf(idx)
+	if mayComeFromFile { // the entry may point to a later batch with the same timestamp
 		return s.OffsetByTimestamp(m.timestamp, s.base)
 	}
 	r := newBatchReader(&s.files, s.health.quarantine.Load(), f, fr.position, s.size.Load())
