@@ -19,8 +19,9 @@ const (
 	confirmTimeout          = time.Minute
 )
 
-// A confirmation says how much of a replica's local log this broker has itself written to the tier or found there. Local
-// retention deletes no more, because the catalog shows only that some broker has uploaded a segment to some place.
+// A confirmation says how much of a replica's local log this broker has itself written to the tier or found there.
+// Local retention deletes no more, because the catalog shows only that some broker has uploaded a segment to some
+// place.
 type confirmation struct {
 	mu    sync.Mutex // is not held while other locks are taken
 	state confirmed
@@ -38,7 +39,7 @@ func (c *confirmation) update(place int, change func(*confirmed)) confirmed {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.state.place != place {
-		c.state = confirmed{place: place}
+		c.state = confirmed{place: place} // what another place had says nothing about this one
 	}
 	if change != nil {
 		change(&c.state)
@@ -61,6 +62,7 @@ func (m *Manager) deletableEnd(p *partition, wanted int64) int64 {
 // confirmUpload records a segment that this broker has uploaded to a place.
 func (m *Manager) confirmUpload(p *partition, place int, seg remote.Segment, localStart int64) {
 	p.confirmed.update(place, func(c *confirmed) {
+		// The segment confirms nothing about local records before it.
 		if seg.Start <= max(c.end, localStart) {
 			c.end = max(c.end, seg.End+1)
 		}
@@ -69,8 +71,8 @@ func (m *Manager) confirmUpload(p *partition, place int, seg remote.Segment, loc
 	m.o.Gate.Uploaded(seg)
 }
 
-// confirmNext is the job that confirms one remote segment, and then queues itself again. A segment from before the startup
-// waits until local retention needs it, so that a restart does not read the whole tier.
+// confirmNext is the job that confirms one remote segment, and then queues itself again. A segment from before the
+// startup waits until local retention needs it, so that a restart does not read the whole tier.
 func (m *Manager) confirmNext(p *partition) error {
 	log, err := p.replica.Log()
 	if err != nil || m.o.Gate.Permits(owner.Upload) != nil {
@@ -80,11 +82,16 @@ func (m *Manager) confirmNext(p *partition) error {
 	if err != nil {
 		return nil
 	}
-	o, place := log.Offsets(), m.o.Gate.Place()
-	before, h := p.confirmed.update(place, nil), catalog.LogEpochs{Epochs: log.Epochs(), End: o.End}
+	o := log.Offsets()
+	place := m.o.Gate.Place()
+	before := p.confirmed.update(place, nil)
+	h := catalog.LogEpochs{Epochs: log.Epochs(), End: o.End}
 	next := max(before.end, o.LocalStart())
 	seg, found := segmentAt(view, h, next)
-	if !found || next >= before.wanted && seg.EventTimestamp < m.created.UnixMilli() {
+	isNeeded := next < before.wanted
+	isNew := seg.EventTimestamp >= m.created.UnixMilli()
+	isDue := isNeeded || isNew
+	if !found || !isDue {
 		p.confirmed.update(place, func(c *confirmed) { c.err = nil })
 		return nil
 	}
@@ -92,10 +99,11 @@ func (m *Manager) confirmNext(p *partition) error {
 	defer cancel()
 	_, err = m.o.Storage.Confirm(ctx, &seg)
 	p.confirmed.update(place, func(c *confirmed) {
+		// If the end has moved during the reads, the segment may no longer be the next one.
 		if err == nil && c.end == before.end {
 			c.end = h.SharedEnd(&seg) + 1
 		}
-		if err == nil || errors.Is(err, remote.ErrNoKey) || errors.As(err, new(*remote.CorruptError)) {
+		if err == nil || errors.Is(err, remote.ErrNoKey) || isCorrupt(err) {
 			c.err = err // the monitor and the Gate report the other errors
 		}
 	})
@@ -114,7 +122,8 @@ func segmentAt(view *catalog.View, h catalog.LogEpochs, offset int64) (remote.Se
 }
 
 func (m *Manager) confirmationProblems(partitions []*partition) []problem.Problem {
-	n, first := 0, ""
+	n := 0
+	first := ""
 	for _, p := range partitions {
 		err := p.confirmed.update(m.o.Gate.Place(), nil).err
 		if err == nil {
@@ -129,6 +138,7 @@ func (m *Manager) confirmationProblems(partitions []*partition) []problem.Proble
 		return nil
 	}
 	return []problem.Problem{problem.TierUploadsUnreadable.New(
-		fmt.Sprintf("tiered storage has unreadable uploads: this broker keeps its local copies of them; partitions: %d, the first is %s", n, first),
+		fmt.Sprintf("tiered storage has unreadable uploads: this broker keeps its local copies of them; "+
+			"partitions: %d, the first is %s", n, first),
 		"give all brokers the same tier and key pairs, and put the objects back or delete those records")}
 }

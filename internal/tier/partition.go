@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
 	"github.com/gregor-kafka/gregor/internal/tier/owner"
 )
@@ -61,8 +62,8 @@ type progress struct {
 	stopped   bool            // copying has failed in a way that a retry would repeat
 	mismatch  mismatch
 
-	// behindSince is when the current backlog of due segments began, or zero. backlog is the size of the sealed segments
-	// that are not uploaded, and firstBacklog what it was then.
+	// behindSince is when the current backlog of due segments began, or zero. backlog is the size of the sealed
+	// segments that are not uploaded, and firstBacklog what it was then.
 	behindSince           time.Time
 	firstBacklog, backlog int64
 
@@ -115,7 +116,8 @@ func (t *tenure) record(kind jobKind, err error, now time.Time) {
 		if f.err == nil {
 			f.since = now
 		}
-		f.err, f.last = err, now
+		f.err = err
+		f.last = now
 	})
 }
 
@@ -185,17 +187,19 @@ func (m *Manager) trackTieredEnd(p *partition, log *commitlog.Log) (int64, error
 	defer p.tracking.Unlock()
 	log.LimitLocalRetention(func(wanted int64) int64 {
 		if p.hasGap.Load() {
-			return 0
+			return 0 // a gap freezes deletion in both tiers
 		}
 		return m.deletableEnd(p, wanted)
 	})
 	for {
-		o, epochs := log.Offsets(), log.Epochs()
+		o := log.Offsets()
+		epochs := log.Epochs()
 		view, err := m.o.Catalog.Partition(p.id)
 		if err != nil {
 			return -1, err
 		}
 		end := tieredEnd(view, catalog.LogEpochs{Epochs: epochs, End: o.End}, o.LocalStart())
+		// A confirmation does not count for offsets that the tier no longer has.
 		c := p.confirmed.update(m.o.Gate.Place(), func(c *confirmed) { c.end = min(c.end, end+1) })
 		if max(c.end, o.LocalStart()) <= end {
 			m.confirmations.wake(p)
@@ -207,8 +211,8 @@ func (m *Manager) trackTieredEnd(p *partition, log *commitlog.Log) (int64, error
 	}
 }
 
-// tieredEnd returns the offset up to which the store has the log. It stops at a gap in the range that is still local, which
-// remains if tiering is switched on again during a deletion, so that the range is uploaded again.
+// tieredEnd returns the offset up to which the store has the log. It stops at a gap in the range that is still local,
+// which remains if tiering is switched on again during a deletion, so that the range is uploaded again.
 func tieredEnd(view *catalog.View, h catalog.LogEpochs, localStart int64) int64 {
 	next := localStart
 	for seg := range view.Lineage(h, localStart) {
@@ -242,10 +246,11 @@ func (m *Manager) survey(p *partition) error {
 	}
 	if errors.Is(err, catalog.ErrNotReady) {
 		return nil // the catalog reports when it is ready
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
-	if view, err := m.o.Catalog.Partition(p.id); err == nil && view.Len() == 0 && !log.Tiered() && (t != nil || p.tenure.Load() == nil) {
+	if m.hasLeftTier(p, t, log) {
 		m.untrack(p, log)
 		return nil
 	}
@@ -254,6 +259,18 @@ func (m *Manager) survey(p *partition) error {
 	}
 	m.copies.wake(p)
 	return m.applyRetention(p, t, log)
+}
+
+// hasLeftTier reports whether a partition is known to be untiered and to have no remote segments. t is the result of
+// leading.
+func (m *Manager) hasLeftTier(p *partition, t *tenure, log *commitlog.Log) bool {
+	view, err := m.o.Catalog.Partition(p.id)
+	isEmpty := err == nil && view.Len() == 0
+	if !isEmpty || log.Tiered() {
+		return false
+	}
+	// Until a tenure is loaded, the catalog may lack the segments of earlier leaders.
+	return t != nil || p.tenure.Load() == nil
 }
 
 // untrack forgets a partition that is not tiered and has no remote segments.
@@ -283,21 +300,27 @@ func (m *Manager) applyRetention(p *partition, t *tenure, log *commitlog.Log) er
 		return errWaiting // it would free no disk space, and the tier may yet show that the configs have gone back
 	}
 	if plan.logStart > rules.logStart {
+		if invariant.Enabled() {
+			invariant.Assert(rules.checkPlan(&plan))
+		}
 		if _, err := p.replica.AdvanceLogStart(t.epoch, plan.logStart); err != nil {
 			if p.leads(t) {
 				m.report(p, t, deleting, err)
 			}
 			return err
 		}
-		m.o.Logger.Info("log start offset passes remote segments", "partition", p.id, "offset", plan.logStart, "reason", plan.reason)
+		m.o.Logger.Info("log start offset passes remote segments",
+			"partition", p.id, "offset", plan.logStart, "reason", plan.reason)
 	}
 	t.set(func(s *progress) {
-		s.dueSegments, s.dueBytes, s.retention = plan.dueSegments, plan.dueBytes, rules.explain(&plan)
+		s.dueSegments = plan.dueSegments
+		s.dueBytes = plan.dueBytes
+		s.retention = rules.explain(&plan)
 		s.checkTime = took
 	})
 	if plan.dueSegments > 0 {
 		m.deletions.wake(p)
-	} else if !t.get().mismatch.skippable {
+	} else if !t.get().mismatch.skippable { // otherwise the failure may be that of skipGap, which is still due
 		t.record(deleting, nil, rules.now)
 	}
 	return nil
@@ -308,18 +331,30 @@ func (m *Manager) applyRetention(p *partition, t *tenure, log *commitlog.Log) er
 func (m *Manager) policy(p *partition, t *tenure, log *commitlog.Log) (*policy, *catalog.View, error) {
 	uploaded := log.TieredEnd()
 	pending := log.UploadLag().OnlyLocal
-	c, s, x, now := log.Config(), m.Settings(), extentOf(log), m.o.Now()
+	c := log.Config()
+	settings := m.Settings()
+	x := extentOf(log)
+	now := m.o.Now()
 	rules := &policy{
-		extent: x,
-		now:    now, leaderEpoch: t.epoch, retentionMs: -1, retentionBytes: -1, pendingBytes: pending,
-		clockSuspect: m.clockSuspect(), leadsSinceMs: now.Add(-time.Since(t.began)).UnixMilli(),
+		extent:         x,
+		now:            now,
+		leaderEpoch:    t.epoch,
+		retentionMs:    -1,
+		retentionBytes: -1,
+		pendingBytes:   pending,
+		clockSuspect:   m.clockSuspect(),
+		leadsSinceMs:   now.Add(-time.Since(t.began)).UnixMilli(),
 	}
 	if c.Tiered && c.Delete {
-		rules.retentionMs, rules.retentionBytes = c.RetentionMs, c.RetentionBytes
+		rules.retentionMs = c.RetentionMs
+		rules.retentionBytes = c.RetentionBytes
 	}
-	if time.Since(t.began) >= s.rounds(2) && !rules.clockSuspect { // gives the former leader time to end its upload
-		rules.abandonedBefore = now.Add(-s.grace()).UnixMilli()
+	// The former leader needs time to end its upload.
+	leadsLongEnough := time.Since(t.began) >= settings.rounds(2)
+	if leadsLongEnough && !rules.clockSuspect {
+		rules.abandonedBefore = now.Add(-settings.grace()).UnixMilli()
 	}
+	// A log is also untiered if its config was lost, so that alone is no reason to delete.
 	disabledOnPurpose := !c.Tiered && (c.DeleteOnDisable || p.switchedOff.Load())
 	if disabledOnPurpose && !asksForTiering(m.o.Cluster.Image(), p.id.Topic) {
 		rules.dropAll = switchedOff
@@ -346,9 +381,11 @@ func asksForTiering(img *metadata.Image, topicName string) bool {
 // report records the failure of a job, and logs it unless a similar line was logged recently.
 func (m *Manager) report(p *partition, t *tenure, kind jobKind, err error) {
 	t.record(kind, err, m.o.Now())
-	reports, text := &m.uploadReports, "cannot upload a segment; it stays on the local disk, and the upload is retried"
+	reports := &m.uploadReports
+	text := "cannot upload a segment; it stays on the local disk, and the upload is retried"
 	if kind == deleting {
-		reports, text = &m.dropReports, "cannot delete remote segments; the deletion is retried"
+		reports = &m.dropReports
+		text = "cannot delete remote segments; the deletion is retried"
 	}
 	if suppressed, ok := reports.allow(); ok {
 		m.o.Logger.Warn(text, "partition", p.id, "err", err, "suppressed", suppressed)

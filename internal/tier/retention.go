@@ -26,12 +26,14 @@ type extent struct {
 func (x *extent) shared(seg *remote.Segment) (first, last int64, ok bool) {
 	for i, e := range seg.Epochs {
 		j, found := slices.BinarySearchFunc(x.epochs, e.Epoch, func(own checkpoint.EpochEntry, epoch int32) int {
-			return int(int64(own.Epoch) - int64(epoch))
+			return cmp.Compare(own.Epoch, epoch)
 		})
 		if !found {
 			continue
 		}
-		from, to := max(e.StartOffset, x.epochs[j].StartOffset, x.logStart), min(seg.End, x.end-1)
+		// One leader writes all records of an epoch, so the two agree at the offsets that both assign to that epoch.
+		from := max(e.StartOffset, x.epochs[j].StartOffset, x.logStart)
+		to := min(seg.End, x.end-1)
 		if i+1 < len(seg.Epochs) {
 			to = min(to, seg.Epochs[i+1].StartOffset-1)
 		}
@@ -44,7 +46,8 @@ func (x *extent) shared(seg *remote.Segment) (first, last int64, ok bool) {
 		if !ok {
 			first = from
 		}
-		last, ok = to, true
+		last = to
+		ok = true
 	}
 	return first, last, ok
 }
@@ -92,10 +95,12 @@ func (p *policy) plan(segments iter.Seq[remote.Segment]) plan {
 		return true
 	})
 	if p.dropAll != noReason {
-		out.logStart, out.reason = max(out.logStart, p.localStart), p.dropAll
+		out.logStart = max(out.logStart, p.localStart)
+		out.reason = p.dropAll
 	} else {
 		p.expire(segments, &out)
 	}
+	// The segments that the new log start offset passes are due as well.
 	after := *p
 	after.logStart = out.logStart
 	for seg := range segments {
@@ -107,27 +112,47 @@ func (p *policy) plan(segments iter.Seq[remote.Segment]) plan {
 	return out
 }
 
+// checkPlan checks that a plan which raises the log start offset has a reason, and stays within the log.
+func (p *policy) checkPlan(out *plan) error {
+	switch {
+	case out.reason == noReason:
+		return fmt.Errorf("the log start offset would move from %d to %d without a reason", p.logStart, out.logStart)
+	case p.frozen && p.dropAll == noReason:
+		return fmt.Errorf("retention would move the log start offset to %d while deletion is frozen", out.logStart)
+	case out.logStart > p.end:
+		return fmt.Errorf("the log start offset %d would be after the log end offset %d", out.logStart, p.end)
+	}
+	return nil
+}
+
 // expire moves the plan's log start offset past the oldest segments that exceed a limit.
 func (p *policy) expire(segments iter.Seq[remote.Segment], out *plan) {
 	if p.retentionBytes >= 0 {
+		// The limit is for the whole log, so the records that are only local count too.
 		out.excess = out.bytes + p.pendingBytes - p.retentionBytes
 	}
 	p.eachLive(segments, func(seg *remote.Segment, _, last, weight int64) bool {
 		why := p.reasonToExpire(seg, weight, out.excess)
-		if last >= out.logStart && why == noReason {
+		// A segment that the log start offset has passed needs no reason, because it has no record left to keep.
+		isPassed := last < out.logStart
+		if !isPassed && why == noReason {
 			out.oldest = new(*seg)
 			return false
 		}
 		out.reason = cmp.Or(why, out.reason)
-		out.logStart, out.excess = max(out.logStart, last+1), out.excess-weight
+		out.logStart = max(out.logStart, last+1)
+		out.excess -= weight
 		return true
 	})
 }
 
-// eachLive calls f, until it returns false, for the finished segments that hold records of the log. weight is the part of
-// the segment's size that it adds to the log, estimated from its offsets. It excludes the records that earlier segments also
-// have, because two leaders have uploaded the same range, and those that an unclean election has discarded.
-func (p *policy) eachLive(segments iter.Seq[remote.Segment], f func(seg *remote.Segment, first, last, weight int64) bool) {
+// eachLive calls f, until it returns false, for the finished segments that hold records of the log. weight is the part
+// of the segment's size that it adds to the log, estimated from its offsets. It excludes the records that earlier
+// segments also have, because two leaders have uploaded the same range, and those that an unclean election has
+// discarded.
+func (p *policy) eachLive(
+	segments iter.Seq[remote.Segment], f func(seg *remote.Segment, first, last, weight int64) bool,
+) {
 	covered := int64(-1)
 	var seg remote.Segment // outside the loop, so that it is allocated once
 	for seg = range segments {
@@ -141,7 +166,8 @@ func (p *policy) eachLive(segments iter.Seq[remote.Segment], f func(seg *remote.
 		var weight int64
 		if last > covered {
 			added := last - max(covered, seg.Start-1)
-			covered, weight = last, seg.Size
+			covered = last
+			weight = seg.Size
 			if all := seg.End - seg.Start + 1; added < all {
 				weight = int64(float64(seg.Size) * float64(added) / float64(all))
 			}
@@ -152,6 +178,7 @@ func (p *policy) eachLive(segments iter.Seq[remote.Segment], f func(seg *remote.
 	}
 }
 
+// tooOld reports whether retention.ms has passed for a segment, by a clock that this broker trusts.
 func (p *policy) tooOld(seg *remote.Segment) bool {
 	return !p.clockSuspect && p.age(seg).Expired(p.retentionMs, p.now)
 }
@@ -195,21 +222,28 @@ func (p *policy) explain(out *plan) string {
 	case p.frozen:
 		return "deletion is frozen; gregor cluster health names the cause and the remedy"
 	case out.dueSegments > 0:
-		return fmt.Sprintf("deleting %s, after the in-sync and eligible replicas have moved their log start to %d", human.Count(out.dueSegments, "segment"), out.logStart)
+		return fmt.Sprintf("deleting %s, after the in-sync and eligible replicas have moved their log start to %d",
+			human.Count(out.dueSegments, "segment"), out.logStart)
 	case out.oldest == nil:
 		return ""
 	}
-	byTime, bySize := "retention.ms is unlimited", "retention.bytes is unlimited"
-	if p.retentionMs >= 0 {
-		const century = 100 * 365 * 24 * 3600_000 // keeps the sum within a Duration
-		left := min(p.retentionMs, century) + min(p.age(out.oldest).Since(p.retentionMs)-p.now.UnixMilli(), century)
-		byTime = "retention.ms expires it in " + human.Duration(time.Duration(left)*time.Millisecond)
-	}
-	if p.retentionMs >= 0 && p.clockSuspect {
-		byTime = "retention.ms waits until this broker's clock agrees with the other nodes"
-	}
+	bySize := "retention.bytes is unlimited"
 	if p.retentionBytes >= 0 {
 		bySize = "retention.bytes expires it after " + human.Bytes(max(out.oldest.Size-out.excess, 1)) + " more"
 	}
-	return fmt.Sprintf("the oldest segment has offsets %d to %d; %s, and %s", out.oldest.Start, out.oldest.End, byTime, bySize)
+	return fmt.Sprintf("the oldest segment has offsets %d to %d; %s, and %s",
+		out.oldest.Start, out.oldest.End, p.explainTime(out.oldest), bySize)
+}
+
+// explainTime says when retention.ms expires a segment.
+func (p *policy) explainTime(seg *remote.Segment) string {
+	switch {
+	case p.retentionMs < 0:
+		return "retention.ms is unlimited"
+	case p.clockSuspect:
+		return "retention.ms waits until this broker's clock agrees with the other nodes"
+	}
+	const century = 100 * 365 * 24 * 3600_000 // keeps the sum within a Duration
+	left := min(p.retentionMs, century) + min(p.age(seg).Since(p.retentionMs)-p.now.UnixMilli(), century)
+	return "retention.ms expires it in " + human.Duration(time.Duration(left)*time.Millisecond)
 }

@@ -136,6 +136,7 @@ var tierPlants = []planted.Fault{
 	}},
 	{Name: "log start becomes the local start", Seed: 1, Symptom: `(lacks committed records|has raised its log start)`, Changes: [][3]string{
 		{"../../tier/retention.go", "out := plan{logStart: p.logStart}", "out := plan{logStart: p.localStart}"},
+		{"../../tier/partition.go", "invariant.Assert(rules.checkPlan(&plan))", ""}, // the simulator must find it too
 	}},
 	{Name: "restarted follower forgets the log start", Seed: 62, Symptom: `has moved back`, Changes: [][3]string{
 		{"../../replica/tieredstart.go", "r.LogStart = max(r.LogStart, v.LogStart)", "r.LogStart = 0"},
@@ -207,6 +208,7 @@ var tierOperatorPlants = []planted.Fault{
 	}},
 	{Name: "gap taken for a deletion", Seed: 15, Symptom: `lost remote metadata: `, Changes: [][3]string{
 		{"../../tier/retention.go", "out := plan{logStart: p.logStart}", "out := plan{logStart: max(p.logStart, p.firstGap(segments).end)}"},
+		{"../../tier/partition.go", "invariant.Assert(rules.checkPlan(&plan))", ""}, // the simulator must find it too
 	}},
 	{Name: "restore without the source's retention", Seed: 9, Symptom: `has destroyed the last copy`, Changes: [][3]string{
 		{"../../offline/restore/plan.go", "records = append(records, p.defaultRecords()...)", ""},
