@@ -11,8 +11,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
-// AcceptKey is the dynamic config by which an operator gives up records. Each entry is KIND:TOPIC-ID@TIME, and covers the
-// problems of that kind that a broker has found up to the time, in Unix milliseconds. So an entry that stays in the
+// AcceptKey is the dynamic config by which an operator gives up records. Each entry is KIND:TOPIC-ID@TIME, and covers
+// the problems of that kind that a broker has found up to the time, in Unix milliseconds. So an entry that stays in the
 // metadata does not cover a later problem.
 const AcceptKey = "gregor.tier.accept.loss"
 
@@ -29,7 +29,7 @@ func (k lossKind) prefix(topicID uuid.UUID) string { return fmt.Sprintf("%s:%v@"
 
 // accepts reports whether the operator has accepted a loss that was found at the given time.
 func (m *Manager) accepts(kind lossKind, topicID uuid.UUID, found time.Time) bool {
-	entries := slices.Clip(m.Settings().AcceptedLosses)
+	entries := slices.Clip(m.Settings().AcceptedLosses) // append must not write to the shared settings
 	for entry := range m.accepted.Range {
 		entries = append(entries, entry.(string))
 	}
@@ -43,8 +43,8 @@ func (m *Manager) accepts(kind lossKind, topicID uuid.UUID, found time.Time) boo
 // Accept acts like an entry of AcceptKey until this broker stops.
 func (m *Manager) Accept(entry string) { m.accepted.Store(entry, true) }
 
-// A lossReport collects the partitions that have one kind of problem. It offers to accept the loss only for the topic that
-// it names.
+// A lossReport collects the partitions that have one kind of problem. It offers to accept the loss only for the topic
+// that it names.
 type lossReport struct {
 	names  []string
 	first  *partition
@@ -55,8 +55,10 @@ type lossReport struct {
 func (r *lossReport) add(p *partition, found time.Time, detail string) {
 	r.names = append(r.names, localID(p.id).String())
 	if r.first == nil {
-		r.first, r.detail = p, detail
+		r.first = p
+		r.detail = detail
 	}
+	// One entry must cover all partitions of the topic, so it needs the latest of their times.
 	if p.id.TopicID == r.first.id.TopicID && found.After(r.found) {
 		r.found = found
 	}
@@ -68,11 +70,13 @@ func (r *lossReport) problems(code problem.Code, summary, remedy string, kind lo
 		return nil
 	}
 	entry := fmt.Sprint(kind.prefix(r.first.id.TopicID), r.found.UnixMilli())
-	p := code.New(summary+": "+r.detail, fmt.Sprintf("%s `gregor holds accept` or `gregor configs set cluster %s=%s`", remedy, AcceptKey, entry))
+	remedy = fmt.Sprintf("%s `gregor holds accept` or `gregor configs set cluster %s=%s`", remedy, AcceptKey, entry)
+	p := code.New(summary+": "+r.detail, remedy)
 	p.Override = problem.Override{Token: entry, Topic: r.first.id.Topic, Cost: kind.cost()}
 	return []problem.Problem{p.Affecting(r.names)}
 }
 
+// cost says what an operator gives up by accepting the loss.
 func (k lossKind) cost() string {
 	return map[lossKind]string{
 		lossOfGaps:  "the topic's logs start after their gaps, and the remote records before those are deleted",
