@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/throttle"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
@@ -71,8 +72,10 @@ func (m *Manager) copyNext(p *partition) error {
 		u.Release()
 	}
 	switch {
-	case errors.Is(err, errReplaced) || errors.Is(err, owner.ErrFrozen) || err != nil && !p.leads(t):
+	case errors.Is(err, errReplaced), errors.Is(err, owner.ErrFrozen):
 		return errWaiting
+	case err != nil && !p.leads(t):
+		return errWaiting // the end of a tenure cancels its upload, which is no failure
 	case err != nil:
 		m.count(p, func(c *Counters) { c.CopyErrors.Add(1) })
 		m.report(p, t, copying, err)
@@ -82,7 +85,9 @@ func (m *Manager) copyNext(p *partition) error {
 	if u == nil {
 		return nil
 	}
-	if now, err := m.trackTieredEnd(p, log); err != nil || now <= end && log.Offsets().LogStart <= u.Segment.End {
+	newEnd, err := m.trackTieredEnd(p, log)
+	isStillNext := newEnd <= end && log.Offsets().LogStart <= u.Segment.End
+	if err != nil || isStillNext {
 		return errWaiting // without a backoff, the same segment would be uploaded in a loop
 	}
 	m.copies.wake(p)
@@ -99,13 +104,14 @@ func (t *tenure) recordBacklog(due bool, bytes int64) {
 		if !due {
 			s.behindSince = time.Time{}
 		} else if s.behindSince.IsZero() {
-			s.behindSince, s.firstBacklog = time.Now(), bytes
+			s.behindSince = time.Now()
+			s.firstBacklog = bytes
 		}
 	})
 }
 
-// limitLag rolls an active segment whose oldest record would exceed gregor.tier.upload.lag.max.ms before the next check.
-// It does not roll while sealed segments are waiting, because that would not speed up the upload.
+// limitLag rolls an active segment whose oldest record would exceed gregor.tier.upload.lag.max.ms before the next
+// check. It does not roll while sealed segments are waiting, because that would not speed up the upload.
 func (m *Manager) limitLag(log *commitlog.Log) error {
 	limit := m.Settings().UploadLagMax
 	if limit <= 0 || log.UploadLag().Segments > 0 {
@@ -122,18 +128,25 @@ func (m *Manager) copySegment(p *partition, t *tenure, log *commitlog.Log, u *co
 		return err
 	}
 	place := m.o.Gate.Place()
-	wanted := func() bool { return p.leads(t) && log.Tiered() && !u.Stale() && m.o.Gate.Place() == place }
+	wanted := func() bool {
+		leadsTieredLog := p.leads(t) && log.Tiered()
+		return leadsTieredLog && !u.Stale() && m.o.Gate.Place() == place
+	}
 	if !wanted() {
 		return errReplaced
 	}
 	seg := u.Segment
-	seg.ID, seg.BrokerID, seg.EventTimestamp = uuid.From(m.o.Random), m.o.NodeID, m.o.Now().UnixMilli()
+	seg.ID = uuid.From(m.o.Random)
+	seg.BrokerID = m.o.NodeID
+	seg.EventTimestamp = m.o.Now().UnixMilli()
+	// Retention must not take this upload for an abandoned one, however long it runs.
 	t.set(func(s *progress) { s.uploading = new(seg) })
 	defer t.set(func(s *progress) { s.uploading = nil })
 	m.count(p, func(c *Counters) { c.CopyRequests.Add(1) })
 
 	ctx, cancel := context.WithTimeout(t.ctx, catalogTimeout)
 	defer cancel()
+	// The record comes first, because only segments in the catalog are ever deleted.
 	if err := m.o.Catalog.Add(ctx, seg); err != nil {
 		return fmt.Errorf("%v: record %v: %w", seg, remote.CopyStarted, err)
 	}
@@ -148,22 +161,44 @@ func (m *Manager) copySegment(p *partition, t *tenure, log *commitlog.Log, u *co
 		err = errReplaced
 	default:
 		seg.Custom = custom
-		if err = m.transition(t.ctx, &seg, remote.CopyFinished); err != nil && !errors.Is(err, catalog.ErrTransition) {
+		err = m.transition(t.ctx, &seg, remote.CopyFinished)
+		if err != nil && !errors.Is(err, catalog.ErrTransition) {
 			return err // the record may still be written, so the objects must stay
 		}
 	}
-	if err != nil && (!p.leads(t) || !m.o.Cluster.Current()) {
-		return err // the next leader may lack these records, and either records the upload or sweeps it
-	}
 	if err != nil {
-		ctx, cancel := context.WithTimeout(m.ctx, cleanupTimeout)
-		defer cancel()
-		_ = m.o.Storage.Delete(ctx, &seg)
+		m.maybeDeleteFailedUpload(p, t, &seg)
 		return err
 	}
 	m.confirmUpload(p, place, seg, log.Offsets().LocalStart())
 	m.count(p, func(c *Counters) { c.CopyBytes.Add(seg.Size) })
-	m.o.Logger.Info("segment uploaded", "partition", p.id, "first", seg.Start, "last", seg.End, "bytes", seg.Size, "id", seg.ID)
+	m.o.Logger.Info("segment uploaded",
+		"partition", p.id, "first", seg.Start, "last", seg.End, "bytes", seg.Size, "id", seg.ID)
+	return nil
+}
+
+// maybeDeleteFailedUpload deletes the objects of the tenure's running upload, which will never be recorded as finished.
+func (m *Manager) maybeDeleteFailedUpload(p *partition, t *tenure, seg *remote.Segment) {
+	if !p.leads(t) || !m.o.Cluster.Current() {
+		return // the next leader may lack these records, and either records the upload or sweeps it
+	}
+	if invariant.Enabled() {
+		invariant.Assert(t.checkOwnUnfinished(seg))
+	}
+	ctx, cancel := context.WithTimeout(m.ctx, cleanupTimeout)
+	defer cancel()
+	_ = m.o.Storage.Delete(ctx, seg) // the sweep repeats it after the grace period
+}
+
+// checkOwnUnfinished checks that a segment is the tenure's running upload, and has not become part of the log.
+func (t *tenure) checkOwnUnfinished(seg *remote.Segment) error {
+	running := t.get().uploading
+	switch {
+	case running == nil || running.ID != seg.ID:
+		return fmt.Errorf("%v would be deleted as a failed upload, but is not the running one", seg)
+	case seg.State == remote.CopyFinished:
+		return fmt.Errorf("%v would be deleted as a failed upload, but is finished", seg)
+	}
 	return nil
 }
 
@@ -202,7 +237,9 @@ func (m *Manager) awaitQuota(t *tenure, size int64) error {
 }
 
 // upload stores a segment's objects. It gives up when the upload stalls or is no longer wanted.
-func (m *Manager) upload(parent context.Context, seg *remote.Segment, files remote.Files, wanted func() bool) ([]byte, error) {
+func (m *Manager) upload(
+	parent context.Context, seg *remote.Segment, files remote.Files, wanted func() bool,
+) ([]byte, error) {
 	ctx, cancel := context.WithCancelCause(parent)
 	source := &uploadSource{ctx: ctx, file: files.Log, pace: &m.pace}
 	files.Log = source
@@ -214,7 +251,8 @@ func (m *Manager) upload(parent context.Context, seg *remote.Segment, files remo
 	}
 	cancel(nil)
 	watchdog.Wait()
-	if err != nil && parent.Err() == nil && !errors.Is(err, errReplaced) {
+	wasGivenUp := parent.Err() != nil || errors.Is(err, errReplaced)
+	if err != nil && !wasGivenUp {
 		m.monitor.suspect()
 	}
 	return custom, err
@@ -224,7 +262,9 @@ func (m *Manager) upload(parent context.Context, seg *remote.Segment, files remo
 func (m *Manager) watch(source *uploadSource, wanted func() bool) error {
 	ticker := time.NewTicker(uploadSlow)
 	defer ticker.Stop()
-	for idle, seen := time.Duration(0), int64(0); ; {
+	var idle time.Duration
+	var seen int64
+	for {
 		select {
 		case <-source.ctx.Done():
 			return nil
@@ -233,8 +273,9 @@ func (m *Manager) watch(source *uploadSource, wanted func() bool) error {
 		switch reads := source.reads.Load(); {
 		case !wanted():
 			return errReplaced
-		case reads > seen || source.paced.Load() > 0:
-			idle, seen = 0, reads
+		case reads > seen || source.paced.Load() > 0: // a wait for the rate limit is not the store's fault
+			idle = 0
+			seen = reads
 		case idle >= uploadStalled:
 			return errStalled
 		default:
