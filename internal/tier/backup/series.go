@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 const (
@@ -42,11 +43,17 @@ const (
 var errCorrupt = errors.New("corrupt")
 
 // errSuperseded means that a copy was not stored, because the series has a later one.
-var errSuperseded = errors.New("the tier has a copy from a later epoch or offset; the backup resumes when this broker's metadata is current")
+var errSuperseded = errors.New("the tier has a copy from a later epoch or offset; " +
+	"the backup resumes when this broker's metadata is current")
 
 // isUnreadable reports whether an error is a property of a copy, and not of the store.
 func isUnreadable(err error) bool {
-	return errors.Is(err, errCorrupt) || errors.Is(err, remote.ErrNoKey) || errors.As(err, new(*remote.CorruptError)) && !errors.Is(err, remote.ErrMissing)
+	if errors.Is(err, errCorrupt) || errors.Is(err, remote.ErrNoKey) {
+		return true
+	}
+	// A missing object may be a failure of the store, after which a reader must not use an older copy.
+	_, isCorrupt := errors.AsType[*remote.CorruptError](err)
+	return isCorrupt && !errors.Is(err, remote.ErrMissing)
 }
 
 // An origin is the position of a copy's content in the history of its cluster.
@@ -56,7 +63,10 @@ type origin struct {
 }
 
 func (o origin) before(other origin) bool {
-	return o.Epoch < other.Epoch || o.Epoch == other.Epoch && o.Sequence < other.Sequence
+	if o.Epoch != other.Epoch {
+		return o.Epoch < other.Epoch
+	}
+	return o.Sequence < other.Sequence
 }
 
 // A version identifies one copy of a series.
@@ -76,7 +86,9 @@ func parseVersion(name string) (v version, ok bool) {
 	epoch, epochErr := strconv.ParseInt(parts[0], 10, 32)
 	sequence, err := strconv.ParseInt(parts[1], 10, 64)
 	v = version{int32(epoch), sequence, parts[2]}
-	return v, epochErr == nil && err == nil && v.String() == name
+	hasNumbers := epochErr == nil && err == nil
+	// A copy is read and deleted by the name of its version, so no other spelling counts.
+	return v, hasNumbers && v.String() == name
 }
 
 func compareVersions(a, b version) int { return strings.Compare(a.String(), b.String()) }
@@ -114,13 +126,13 @@ type head struct {
 	aheadSince time.Time // since when it has been ahead of the writer's current metadata
 }
 
-// successor returns the version of a copy that follows h. Its epoch and sequence are those of at, unless that name would
-// not sort last.
+// successor returns the version of a copy that follows h. Its epoch and sequence are those of at, unless that name
+// would not sort last.
 func (h *head) successor(at origin, digest string) version {
 	switch {
 	case at.Epoch > h.origin.Epoch:
 		return version{h.epoch + at.Epoch - h.origin.Epoch, at.Sequence, digest}
-	case at.before(h.origin):
+	case at.before(h.origin): // the epochs have gone back; see mayOvertake
 		return version{h.epoch + 1, at.Sequence, digest}
 	}
 	return version{h.epoch, h.sequence + max(at.Sequence-h.origin.Sequence, 1), digest}
@@ -167,6 +179,7 @@ func (s *series) refresh(ctx context.Context) error {
 		if err != nil && !isUnreadable(err) {
 			return err
 		}
+		// An unreadable copy stays the head, because the next name must sort after it.
 		s.head = head{version: v, origin: *cmp.Or(e.Origin, &origin{v.epoch, v.sequence}), intact: err == nil}
 	}
 	s.listed = true
@@ -217,29 +230,48 @@ func (s *series) write(ctx context.Context, at origin, content any, now time.Tim
 	if at.before(s.head.origin) && !s.mayOvertake() {
 		return errSuperseded
 	}
-	var data bytes.Buffer
-	compressor := compressors.Get().(*gzip.Writer)
-	compressor.Reset(&data)
-	err = errors.Join(json.NewEncoder(compressor).Encode(envelope{formatVersion, now.UnixMilli(), text, &at}), compressor.Close())
-	compressors.Put(compressor)
+	data, err := encode(envelope{Version: formatVersion, TimeMs: now.UnixMilli(), Content: text, Origin: &at})
 	if err != nil {
 		return err
 	}
-	if err := s.objects.PutState(ctx, s.prefix+v.String(), data.Bytes()); err != nil {
+	if err := s.objects.PutState(ctx, s.prefix+v.String(), data); err != nil {
 		return err
 	}
-	s.versions, s.head, s.listed = append(s.versions, v), head{version: v, origin: at, intact: true}, true
-	var old []string
-	for _, v := range s.versions[:max(len(s.versions)-copiesKept, 0)] {
-		old = append(old, s.prefix+v.String())
-	}
-	if len(old) == 0 {
+	s.versions = append(s.versions, v)
+	s.head = head{version: v, origin: at, intact: true}
+	s.listed = true
+	return s.deleteOldest(ctx)
+}
+
+// deleteOldest deletes all copies but the newest copiesKept. The caller must have just stored the head, because the
+// other copies that stay may be unreadable.
+func (s *series) deleteOldest(ctx context.Context) error {
+	count := len(s.versions) - copiesKept
+	if count <= 0 {
 		return nil
 	}
-	if err := s.objects.DeleteState(ctx, old...); err != nil {
-		return err
+	if invariant.Enabled() {
+		invariant.Assert(s.checkKeepsHead(count))
 	}
-	s.versions = s.versions[len(old):]
+	var names []string
+	for _, v := range s.versions[:count] {
+		names = append(names, s.prefix+v.String())
+	}
+	if err := s.objects.DeleteState(ctx, names...); err != nil {
+		return err // the versions stay in the list, so the next write deletes them
+	}
+	s.versions = s.versions[count:]
+	return nil
+}
+
+// checkKeepsHead checks that a readable copy remains after the deletion of the count oldest ones.
+func (s *series) checkKeepsHead(count int) error {
+	switch {
+	case !s.head.intact || s.newest() != s.head.version:
+		return fmt.Errorf("copies of %s would be deleted, but the newest one is not known to be readable", s.prefix)
+	case slices.Contains(s.versions[:count], s.head.version):
+		return fmt.Errorf("the newest copy %s%v would be deleted", s.prefix, s.head.version)
+	}
 	return nil
 }
 
@@ -258,8 +290,9 @@ func (s *series) get(ctx context.Context, v version) (e envelope, err error) {
 	return e, err
 }
 
-// read decodes the newest readable copy into content, and returns the time of that copy, which is zero if there is none.
-// It also returns the error of each newer copy. A listed copy that is missing is a failure, unless a writer has replaced it.
+// read decodes the newest readable copy into content, and returns the time of that copy, which is zero if there is
+// none. It also returns the error of each newer copy. A listed copy that is missing is a failure, unless a writer has
+// replaced it.
 func (s *series) read(ctx context.Context, content any) (at time.Time, skipped []error, _ error) {
 	newest := s.newest()
 	for _, v := range slices.Backward(s.versions) {
@@ -285,6 +318,16 @@ func (s *series) read(ctx context.Context, content any) (at time.Time, skipped [
 	return at, skipped, nil
 }
 
+func encode(e envelope) ([]byte, error) {
+	var data bytes.Buffer
+	compressor := compressors.Get().(*gzip.Writer)
+	defer compressors.Put(compressor)
+	compressor.Reset(&data)
+	err := json.NewEncoder(compressor).Encode(e)
+	err = errors.Join(err, compressor.Close())
+	return data.Bytes(), err
+}
+
 func decode(data []byte, digest string) (e envelope, _ error) {
 	decompressor, err := gzip.NewReader(bytes.NewReader(data))
 	if err == nil {
@@ -297,7 +340,9 @@ func decode(data []byte, digest string) (e envelope, _ error) {
 	case err != nil:
 		return envelope{}, fmt.Errorf("%w: %w", errCorrupt, err)
 	case e.Version != formatVersion:
-		return envelope{}, fmt.Errorf("it has format version %d, but this release reads only version %d; upgrade gregor", e.Version, formatVersion)
+		// This is not errCorrupt, so that a reader does not skip the copy, and a writer does not replace it.
+		return envelope{}, fmt.Errorf("it has format version %d, but this release reads only version %d; "+
+			"upgrade gregor", e.Version, formatVersion)
 	case digestOf(e.Content) != digest:
 		return envelope{}, fmt.Errorf("%w: its content does not match the digest in its name", errCorrupt)
 	}
