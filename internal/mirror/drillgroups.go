@@ -18,8 +18,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
-// This file saves the offsets of groups before a drill, and restores them at its end. The source may be lost by then, and a
-// failover would otherwise skip the records that only the drill has consumed.
+// This file saves the offsets of groups before a drill, and restores them at its end. The source may be lost by then,
+// and a failover would otherwise skip the records that only the drill has consumed.
 
 // askCoordinators has all brokers do a step, and merges their results. It fails unless that has covered all groups.
 func (l *link) askCoordinators(ctx context.Context, q mirroring.DrillQuery) (all mirroring.DrillGroups, _ error) {
@@ -30,9 +30,11 @@ func (l *link) askCoordinators(ctx context.Context, q mirroring.DrillQuery) (all
 		if a.err != nil || a.DrillGroups == nil {
 			return all, fmt.Errorf("broker %d: %w", a.broker, cmp.Or(a.err, errors.ErrUnsupported))
 		}
-		all.Shards, all.Producers = append(all.Shards, a.DrillGroups.Shards...), append(all.Producers, a.DrillGroups.Producers...)
+		all.Shards = append(all.Shards, a.DrillGroups.Shards...)
+		all.Producers = append(all.Producers, a.DrillGroups.Producers...)
 		maps.Copy(all.Active, a.DrillGroups.Active)
 	}
+	// The groups of a shard without a coordinator are in no response, although all brokers have succeeded.
 	if t := l.m.o.Groups.Metadata().Topic(topic.ConsumerOffsets); t != nil {
 		for n := range t.Partitions {
 			if !slices.Contains(all.Shards, int32(n)) {
@@ -54,6 +56,7 @@ type drilledGroup struct {
 func (l *link) answerDrill(ctx context.Context, q *mirroring.DrillQuery) (*mirroring.DrillGroups, error) {
 	result := &mirroring.DrillGroups{Shards: l.m.o.Groups.Shards(), Active: map[string]string{}}
 	drill := l.view.Load().Drill
+	// Only the search for readers runs before a drill begins.
 	if drill == nil && q.Step != mirroring.FindClients {
 		return nil, fmt.Errorf("mirror %s has no drill", l.name)
 	}
@@ -83,11 +86,12 @@ func (l *link) answerDrill(ctx context.Context, q *mirroring.DrillQuery) (*mirro
 
 // drilledGroups returns the groups of some shards that have or had offsets of some read-only topics.
 func (l *link) drilledGroups(ctx context.Context, shards []int32, topics []string) ([]*drilledGroup, error) {
-	img, found := l.m.o.Groups.Metadata(), map[[2]string]*drilledGroup{}
+	img := l.m.o.Groups.Metadata()
 	offsets := img.Topic(topic.ConsumerOffsets)
 	if offsets == nil {
 		return nil, nil
 	}
+	found := map[[2]string]*drilledGroup{}
 	entry := func(id, name string) *drilledGroup {
 		key := [2]string{id, name}
 		if found[key] == nil {
@@ -104,17 +108,25 @@ func (l *link) drilledGroups(ctx context.Context, shards []int32, topics []strin
 		maps.Copy(groups, some)
 	}
 	for _, part := range mirrorstate.Saved(img, l.name) {
-		if slices.Contains(topics, part.Topic) && slices.Contains(shards, topic.PartitionFor(part.Group, int32(len(offsets.Partitions)))) {
-			g := entry(part.Group, part.Topic)
-			all := append(g.saved.Offsets, part.Offsets...)
-			g.saved, g.now, g.share = *part, groups[part.Group].Whole, part.Share
-			g.saved.Offsets = all
+		if !slices.Contains(topics, part.Topic) {
+			continue
 		}
+		if !slices.Contains(shards, topic.PartitionFor(part.Group, int32(len(offsets.Partitions)))) {
+			continue
+		}
+		g := entry(part.Group, part.Topic)
+		all := append(g.saved.Offsets, part.Offsets...) // saveGroups may have split them
+		g.saved = *part
+		g.saved.Offsets = all
+		// These stay if the group has no offsets of the topic now.
+		g.now = groups[part.Group].Whole
+		g.share = part.Share
 	}
 	for id, copies := range groups {
 		for name, now := range copies.Topics {
 			g := entry(id, name)
-			g.now, g.share = now, copies.Share
+			g.now = now
+			g.share = copies.Share
 		}
 	}
 	return slices.SortedFunc(maps.Values(found), func(a, b *drilledGroup) int {
@@ -125,13 +137,21 @@ func (l *link) drilledGroups(ctx context.Context, shards []int32, topics []strin
 // savedMax limits one mirrorstate.Change to about a megabyte.
 const savedMax = 32
 
+// saveGroups stores the current offsets of groups in the metadata.
 func (l *link) saveGroups(ctx context.Context, drill *mirrorstate.Drill, list []*drilledGroup) error {
 	var parts []mirrorstate.SavedOffsets
 	for _, g := range list {
 		s := g.saved
-		s.Share, s.TakenOver, s.Offsets = g.share, g.now.TakenOver, nil
+		s.Share = g.share
+		s.TakenOver = g.now.TakenOver
+		s.Offsets = nil // an interrupted command may have saved earlier ones
 		for _, o := range g.now.Offsets {
-			s.Offsets = append(s.Offsets, mirrorstate.SavedOffset{Partition: o.Partition, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: []byte(o.Metadata)})
+			s.Offsets = append(s.Offsets, mirrorstate.SavedOffset{
+				Partition:   o.Partition,
+				Offset:      o.Offset,
+				LeaderEpoch: o.LeaderEpoch,
+				Metadata:    []byte(o.Metadata),
+			})
 		}
 		if err := l.readShareStarts(ctx, &s); err != nil {
 			return fmt.Errorf("group %.255q: %w", s.Group, err)
@@ -165,6 +185,8 @@ func (l *link) readShareStarts(ctx context.Context, s *mirrorstate.SavedOffsets)
 	return nil
 }
 
+// findClients adds an active group of each topic to result, and the producers that are committing offsets of such
+// groups.
 func (l *link) findClients(ctx context.Context, list []*drilledGroup, result *mirroring.DrillGroups) error {
 	for _, g := range list {
 		if !g.now.Active {
@@ -174,7 +196,8 @@ func (l *link) findClients(ctx context.Context, list []*drilledGroup, result *mi
 		if err != nil {
 			return err
 		}
-		result.Active[g.saved.Topic], result.Producers = g.saved.Group, append(result.Producers, producers...)
+		result.Active[g.saved.Topic] = g.saved.Group
+		result.Producers = append(result.Producers, producers...)
 	}
 	return nil
 }
@@ -182,10 +205,17 @@ func (l *link) findClients(ctx context.Context, list []*drilledGroup, result *mi
 // abortTransactions fences the producers that have left a transaction open in the drill.
 func (l *link) abortTransactions(ctx context.Context, q *mirroring.DrillQuery) error {
 	v := l.view.Load()
-	discarded := func(p topic.Partition) bool { return v.byName[p.Topic] != nil && v.byName[p.Topic].state.EndsDrill() }
+	discarded := func(p topic.Partition) bool {
+		t := v.byName[p.Topic]
+		return t != nil && t.state.EndsDrill()
+	}
 	open, err := l.m.o.Transactions.List(ctx, func(x *txn.Transaction) bool {
-		return x.State == txn.Ongoing && (slices.ContainsFunc(x.Partitions, discarded) || slices.Contains(q.Producers, x.Producer.ID))
+		if x.State != txn.Ongoing {
+			return false
+		}
+		return slices.ContainsFunc(x.Partitions, discarded) || slices.Contains(q.Producers, x.Producer.ID)
 	})
+	// A new producer epoch aborts the transaction, as a restart of its producer would.
 	for _, x := range open {
 		_, errInit := l.m.o.Transactions.Init(ctx, x.ID, txn.NoProducer, x.TimeoutMs, statebudget.Creator{})
 		err = cmp.Or(err, errInit)
@@ -193,14 +223,29 @@ func (l *link) abortTransactions(ctx context.Context, q *mirroring.DrillQuery) e
 	return err
 }
 
+// restoreGroup gives a group the offsets that it had in a topic before the drill, and deletes the others of that topic.
 func (l *link) restoreGroup(ctx context.Context, g *drilledGroup) error {
 	t := l.view.Load().byName[g.saved.Topic]
 	switch {
 	case t == nil || !t.state.EndsDrill():
-		return nil
+		return nil // only the end of a drill may take a group's offsets back
 	case !g.share:
 		return l.m.o.Groups.RestoreOffsets(ctx, &g.saved)
 	}
+	var result group.CopyResult
+	if len(g.saved.Offsets) == 0 { // only the drill has used the topic in this group
+		result = l.m.o.Groups.DeleteShareCopies(ctx, g.saved.Group, g.now.Version, []*metadata.Topic{t.Topic})
+	} else {
+		result = l.m.o.Groups.CopyShareOffsets(ctx, g.saved.Group, g.now.Version, g.shareResets(t.Topic))
+	}
+	if result.TakenOver {
+		return errors.New("it is in use, or has another type than before the drill; stop its members, or delete it")
+	}
+	return result.Err
+}
+
+// shareResets returns the saved start offsets of a share group, and -1 for each partition that only the drill has used.
+func (g *drilledGroup) shareResets(t *metadata.Topic) (resets []group.ShareReset) {
 	starts := map[int32]int64{}
 	for _, o := range g.now.Offsets {
 		starts[o.Partition] = -1
@@ -208,18 +253,8 @@ func (l *link) restoreGroup(ctx context.Context, g *drilledGroup) error {
 	for _, o := range g.saved.Offsets {
 		starts[o.Partition] = o.Offset
 	}
-	var resets []group.ShareReset
 	for _, n := range slices.Sorted(maps.Keys(starts)) {
-		resets = append(resets, group.ShareReset{Topic: t.Topic, Partition: n, Offset: starts[n]})
+		resets = append(resets, group.ShareReset{Topic: t, Partition: n, Offset: starts[n]})
 	}
-	var result group.CopyResult
-	if len(g.saved.Offsets) == 0 {
-		result = l.m.o.Groups.DeleteShareCopies(ctx, g.saved.Group, g.now.Version, []*metadata.Topic{t.Topic})
-	} else {
-		result = l.m.o.Groups.CopyShareOffsets(ctx, g.saved.Group, g.now.Version, resets)
-	}
-	if result.TakenOver {
-		return errors.New("it is in use, or has another type than before the drill; stop its members, or delete it")
-	}
-	return result.Err
+	return resets
 }
