@@ -38,7 +38,8 @@ func (l *link) newReaders() *readers { return &readers{l: l} }
 
 // read calls f with a partition that this broker leads, and its leader at the source.
 func (r *readers) read(v *mirrorView, p partitionView, f func(replica.SourcePartition) error) error {
-	remote, hosted := r.l.remote.Load(), r.l.hosted(p)
+	remote := r.l.remote.Load()
+	hosted := r.l.hosted(p)
 	at, err := remote.locate(v, p)
 	switch {
 	case remote.err != nil:
@@ -65,14 +66,18 @@ func (r *readers) close() {
 	}
 }
 
-// compared returns the offset from which a verification reads each partition. After a failover, the source's side is of no interest.
+// compared returns the offset from which a verification reads each partition. After a failover, the source's side is of
+// no interest.
 func compared(v *mirrorView, c command) map[topic.Partition]int64 {
 	from := map[topic.Partition]int64{}
 	for _, p := range c.From {
 		from[topic.Partition{Topic: p.Topic, Partition: p.Partition}] = p.Offset
 	}
+	if len(c.From) > 0 {
+		return from // the request continues an earlier one
+	}
 	for _, t := range v.matching(c.pattern) {
-		for n := 0; n < len(t.Partitions) && len(c.From) == 0; n++ {
+		for n := range t.Partitions {
 			if p := (partitionView{t, int32(n)}); watches(p) {
 				from[p.id()] = 0
 			}
@@ -84,7 +89,8 @@ func compared(v *mirrorView, c command) map[topic.Partition]int64 {
 // verify has each leader compare its partitions with the source's.
 func (l *link) verify(ctx context.Context, c command) (list []mirroring.Comparison) {
 	v := l.view.Load()
-	missing, silent := compared(v, c), map[int32]error{}
+	missing := compared(v, c)
+	silent := map[int32]error{}
 	for _, a := range l.m.askAll(ctx, c.Request, mirroring.Query{}) {
 		silent[a.broker] = a.err
 		for _, found := range a.Comparisons {
@@ -93,7 +99,14 @@ func (l *link) verify(ctx context.Context, c command) (list []mirroring.Comparis
 		}
 	}
 	for id, offset := range missing {
-		list = append(list, mirroring.Comparison{Topic: id.Topic, Partition: id.Partition, First: offset, Next: offset, Complete: true, Error: whyMissing(v, id, silent)})
+		list = append(list, mirroring.Comparison{
+			Topic:     id.Topic,
+			Partition: id.Partition,
+			First:     offset,
+			Next:      offset,
+			Complete:  true,
+			Error:     whyMissing(v, id, silent),
+		})
 	}
 	slices.SortFunc(list, func(a, b mirroring.Comparison) int {
 		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
@@ -114,14 +127,21 @@ func whyMissing(v *mirrorView, id topic.Partition, silent map[int32]error) strin
 	return unreported(leader)
 }
 
+// verifyLed compares the partitions that this broker leads with the source's, for at most verifyFor.
 func (l *link) verifyLed(ctx context.Context, c command) []mirroring.Comparison {
-	v, until, readers := l.view.Load(), time.Now().Add(verifyFor), l.newReaders()
+	v := l.view.Load()
+	until := time.Now().Add(verifyFor)
+	readers := l.newReaders()
 	defer readers.close()
 	from := compared(v, c)
-	partitions := slices.DeleteFunc(slices.Clone(v.led), func(p partitionView) bool { _, ok := from[p.id()]; return !ok })
+	partitions := slices.DeleteFunc(slices.Clone(v.led), func(p partitionView) bool {
+		_, isWanted := from[p.id()]
+		return !isWanted
+	})
 	list := make([]mirroring.Comparison, len(partitions))
 	l.m.pool.Each(len(partitions), func(i int) {
-		p, result := partitions[i], &list[i]
+		p := partitions[i]
+		result := &list[i]
 		*result = mirroring.Comparison{Topic: p.Name, Partition: p.index, First: from[p.id()], Next: from[p.id()]}
 		err := readers.read(v, p, func(s replica.SourcePartition) error {
 			if time.Now().After(until) {
@@ -131,8 +151,10 @@ func (l *link) verifyLed(ctx context.Context, c command) []mirroring.Comparison 
 		})
 		// If either side has deleted the next offset meanwhile, the next request continues with what both still have.
 		if err != nil && !errors.Is(err, commitlog.ErrOffsetOutOfRange) {
-			result.Complete, result.Error = true, err.Error()
+			result.Complete = true
+			result.Error = err.Error()
 		}
+		// A failed partition must not pass because the offsets that both sides have are equal.
 		if result.Complete && result.Difference == "" && p.own().Failure != "" {
 			result.Difference = p.own().Failure
 		}
@@ -143,7 +165,8 @@ func (l *link) verifyLed(ctx context.Context, c command) []mirroring.Comparison 
 // recover plans the recovery of the failed partitions, and with Execute starts it for those that have a plan.
 func (l *link) recover(ctx context.Context, c command) (list []mirroring.Recovery, _ error) {
 	v := l.view.Load()
-	planned, silent := map[topic.Partition]mirroring.Recovery{}, map[int32]error{}
+	planned := map[topic.Partition]mirroring.Recovery{}
+	silent := map[int32]error{}
 	for _, a := range l.m.askAll(ctx, c.Request, mirroring.Query{}) {
 		silent[a.broker] = a.err
 		for _, r := range a.Recoveries {
@@ -154,12 +177,13 @@ func (l *link) recover(ctx context.Context, c command) (list []mirroring.Recover
 	for _, t := range pending(v, c) {
 		for n := range t.Partitions {
 			p := partitionView{t, int32(n)}
-			r, ok := planned[p.id()]
+			r, hasPlan := planned[p.id()]
 			switch {
-			case !ok && p.own().Failure == "":
+			case !hasPlan && p.own().Failure == "":
 				continue
-			case !ok:
-				r = mirroring.Recovery{Topic: t.Name, Partition: p.index, Failure: p.own().Failure, Error: whyMissing(v, p.id(), silent)}
+			case !hasPlan: // the operator cannot see what it would lose, so it is only reported
+				r = mirroring.Recovery{Topic: t.Name, Partition: p.index, Failure: p.own().Failure}
+				r.Error = whyMissing(v, p.id(), silent)
 			case r.Error == "":
 				changes = append(changes, mirrorstate.PartitionChange{TopicID: t.ID, Partition: p.index, Recover: true})
 			}
@@ -172,7 +196,8 @@ func (l *link) recover(ctx context.Context, c command) (list []mirroring.Recover
 	if _, err := l.commitPartitions(ctx, changes); err != nil {
 		return list, err
 	}
-	l.logger.Warn("recovering failed partitions of a mirror; records that the source lacks are set aside", "partitions", len(changes))
+	l.logger.Warn("recovering failed partitions of a mirror; records that the source lacks are set aside",
+		"partitions", len(changes))
 	return list, l.awaitRecoveries(ctx, c)
 }
 
@@ -186,22 +211,27 @@ func (l *link) awaitRecoveries(ctx context.Context, c command) error {
 		l.copyGroupsNow(ctx)
 		return nil
 	}
-	return fmt.Errorf("the recovery has begun, but is not complete; gregor mirror describe %s shows what it waits for", l.name)
+	return fmt.Errorf("the recovery has begun, but is not complete; "+
+		"gregor mirror describe %s shows what it waits for", l.name)
 }
 
-// copyGroupsNow copies the offsets of groups at once, because a recovery may have lowered them to 0. That is possible when the
-// partitions are being fetched again. After a timeout, the periodic copy does it.
+// copyGroupsNow copies the offsets of groups at once, because a recovery may have lowered them to 0. That is possible
+// when the partitions are being fetched again. After a timeout, the periodic copy does it.
 func (l *link) copyGroupsNow(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	_ = backoff.Retry(ctx, backoff.Exponential(catchUpPause, time.Second), func() bool { return l.view.Load().Paused || offsetsCopied(l.syncAllGroups(ctx)) })
+	_ = backoff.Retry(ctx, backoff.Exponential(catchUpPause, time.Second), func() bool {
+		return l.view.Load().Paused || offsetsCopied(l.syncAllGroups(ctx))
+	})
 }
 
 // planRecoveries returns the plans for the failed partitions that this broker leads.
 func (l *link) planRecoveries(ctx context.Context, c command) (list []mirroring.Recovery) {
 	ctx, cancel := context.WithTimeout(ctx, 2*verifyFor)
 	defer cancel()
-	v, r, readers := l.view.Load(), l.remote.Load(), l.newReaders()
+	v := l.view.Load()
+	r := l.remote.Load()
+	readers := l.newReaders()
 	defer readers.close()
 	for _, p := range v.led {
 		s := l.partitionStatus(v, r, p, time.Now())
@@ -216,7 +246,8 @@ func (l *link) planRecoveries(ctx context.Context, c command) (list []mirroring.
 		case p.own().Failure == "":
 			plan.Error = "the failure is not stored yet; run the command again"
 		}
-		plan.Keep, plan.Whole = max(keep, s.LogStart), whole
+		plan.Keep = max(keep, s.LogStart) // the copy has nothing to set aside below its log start offset
+		plan.Whole = whole
 		list = append(list, plan)
 	}
 	return list
