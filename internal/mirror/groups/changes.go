@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/source"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // A change is an offset that may have to be written. A negative one is deleted.
@@ -48,10 +49,14 @@ func (e *leaderEpochs) updated(img *metadata.Image, topics map[string]Topic) *le
 
 // agree reports whether both know a partition, and have the same epoch for it. e may be nil.
 func (e *leaderEpochs) agree(other *leaderEpochs, topic string, partition int32) bool {
-	if e == other || e == nil {
-		return e != nil
+	switch e {
+	case nil:
+		return false
+	case other:
+		return true
 	}
-	a, b := (*e)[topic], (*other)[topic]
+	a := (*e)[topic]
+	b := (*other)[topic]
 	return int(partition) < min(len(a), len(b)) && a[partition] == b[partition]
 }
 
@@ -68,7 +73,7 @@ func (r *round) copyChanges(ctx context.Context) {
 	checked := make(map[string]*leaderEpochs, len(groups))
 	for _, g := range groups {
 		checked[g.id] = r.epochs
-		if g.failed() {
+		if g.failed() { // the next round must check its offsets again
 			checked[g.id] = r.checked[g.id]
 		}
 	}
@@ -115,7 +120,9 @@ func (r *round) findChanges(g *groupState) {
 				matched++
 			}
 			same := c.stored != nil && c.stored.Offset == o.Offset && c.stored.Metadata == o.Metadata
-			if !(same && r.checked[g.id].agree(r.epochs, o.Topic, o.Partition)) && r.isCopied(g, o) {
+			// The log may have been truncated in a new leader epoch, so an equal offset is checked again then.
+			isCurrent := same && r.checked[g.id].agree(r.epochs, o.Topic, o.Partition)
+			if !isCurrent && r.isCopied(g, o) {
 				g.changes = append(g.changes, c)
 			}
 		}
@@ -125,32 +132,58 @@ func (r *round) findChanges(g *groupState) {
 	}
 }
 
-// findOrphanChanges handles the local offsets that the source has not returned. Those of this cluster's clients are deleted when
-// the group follows the source again, and the others after the delay. Until then they must not be ahead of a truncated log.
+// findOrphanChanges handles the local offsets that the source has not returned. Those of this cluster's clients are
+// deleted when the group follows the source again, and the others after the delay. Until then they must not be ahead of
+// a truncated log.
 func (r *round) findOrphanChanges(g *groupState, u *use) {
-	t, orphans := r.topics[u.topic], u.orphans()
+	t := r.topics[u.topic]
+	orphans := u.orphans()
 	sourceIsComplete := u.read && !r.rescue
 	lacks := sourceIsComplete && !u.local.Active && len(orphans) > 0
 	if lacks && r.deletes && !u.resets {
 		u.trackMissing(orphans, r.began)
 	}
+	delayHasPassed := r.isDue(u.now.MissingSince)
+	// A share group has no commit times; see usesOf.
+	mayHaveLeftovers := !g.share && g.listed && t.Adopted
 	for _, i := range orphans {
 		o := &u.local.Offsets[i]
 		c := change{stored: o, orphan: true}
-		c.Topic, c.Partition, c.Offset, c.Metadata = u.topic, o.Partition, o.Offset, o.Metadata
-		leftOver := !g.share && g.listed && t.Adopted && u.local.Committed[i] < t.Since
+		c.Topic = u.topic
+		c.Partition = o.Partition
+		c.Offset = o.Offset
+		c.Metadata = o.Metadata
+		// This cluster's clients committed it before the topic became a copy.
+		leftOver := mayHaveLeftovers && u.local.Committed[i] < t.Since
 		switch {
-		case u.resets, lacks && (leftOver || r.isDue(u.now.MissingSince)):
-			c.Offset, c.orphan = -1, false
+		case u.resets, lacks && (leftOver || delayHasPassed):
+			if invariant.Enabled() {
+				invariant.Assert(u.checkDeletion(g.id))
+			}
+			c.Offset = -1
+			c.orphan = false // the deletion relies on the source's response, so dropReplaced must be able to drop it
 		case g.share, r.checked[g.id].agree(r.epochs, u.topic, o.Partition):
 			continue
 		default:
-			if replaced := mirrorstate.PartitionOf(r.o.Groups.Metadata(), t.ID, o.Partition).Replaced; u.local.Committed[i] < replaced.Time {
+			replaced := mirrorstate.PartitionOf(r.o.Groups.Metadata(), t.ID, o.Partition).Replaced
+			if u.local.Committed[i] < replaced.Time {
 				c.Offset = min(c.Offset, replaced.Offset) // the log may have grown past it again, with other records
 			}
 		}
 		g.changes = append(g.changes, c)
 	}
+}
+
+// checkDeletion checks that an offset is deleted only after a complete response of the source, and only in a group that
+// follows the source and has no client here.
+func (u *use) checkDeletion(groupID string) error {
+	switch {
+	case !u.read:
+		return fmt.Errorf("group %q would lose offsets of %s, which were not read at the source", groupID, u.topic)
+	case !u.follows || u.local.Active:
+		return fmt.Errorf("group %q would lose offsets of %s that belong to this cluster's clients", groupID, u.topic)
+	}
+	return nil
 }
 
 // isDue reports whether offsets that the source has lacked since a time are to be deleted.
@@ -161,7 +194,8 @@ func (r *round) isDue(missingSince int64) bool {
 // findShareChanges is findChanges for a share group, whose start offsets must be read first.
 func (r *round) findShareChanges(ctx context.Context, g *groupState) {
 	for _, u := range g.uses {
-		if len(u.local.Offsets) == 0 || !u.read && len(u.source) == 0 {
+		sourceIsUnknown := !u.read && len(u.source) == 0
+		if len(u.local.Offsets) == 0 || sourceIsUnknown {
 			continue
 		}
 		err := r.readShareStarts(ctx, g, u)
@@ -182,7 +216,8 @@ func (r *round) readShareStarts(ctx context.Context, g *groupState, u *use) (err
 	for i, o := range r.o.Groups.ShareOffsets(ctx, keys) {
 		err = cmp.Or(err, o.Err)
 		if o.Err == nil && o.Start >= 0 {
-			u.local.Offsets = append(u.local.Offsets, group.PartitionOffset{Partition: keys[i].Partition, Offset: o.Start})
+			start := group.PartitionOffset{Partition: keys[i].Partition, Offset: o.Start}
+			u.local.Offsets = append(u.local.Offsets, start)
 		}
 	}
 	return err
@@ -199,7 +234,9 @@ func topicsToConfirm(groups []*groupState) []string {
 			names[name] = true
 		}
 		for _, u := range g.uses {
-			if u.err != nil || u.now.Missing != u.last.Missing || !u.follows && u.read {
+			changesDelay := u.now.Missing != u.last.Missing
+			observesTakeover := !u.follows && u.read
+			if u.err != nil || changesDelay || observesTakeover {
 				names[u.topic] = true
 			}
 		}
@@ -207,8 +244,8 @@ func topicsToConfirm(groups []*groupState) []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// dropReplaced ignores what the source has said about the topics that it hides, has deleted, or has created again. The mirror
-// may not have noticed that yet, and the offsets are then missing or belong to other records.
+// dropReplaced ignores what the source has said about the topics that it hides, has deleted, or has created again. The
+// mirror may not have noticed that yet, and the offsets are then missing or belong to other records.
 func (r *round) dropReplaced(ctx context.Context, groups []*groupState) {
 	names := topicsToConfirm(groups)
 	if len(names) == 0 {
@@ -223,18 +260,22 @@ func (r *round) dropReplaced(ctx context.Context, groups []*groupState) {
 			t = now.Topics[name]
 		}
 		errs[name] = t.Err
-		otherID := t.Err == nil && !t.ID.IsZero() && t.ID != r.topics[name].ID
-		r.replaced[name] = errors.Is(t.Err, source.ErrUnknownTopic) || otherID && !r.hasOwnID(name)
+		hasID := t.Err == nil && !t.ID.IsZero()
+		isRecreated := hasID && t.ID != r.topics[name].ID && !r.hasOwnID(name)
+		r.replaced[name] = errors.Is(t.Err, source.ErrUnknownTopic) || isRecreated
 	}
+	// The change of an orphan stays, because it follows from the local log alone.
+	isUnconfirmed := func(c change) bool { return !c.orphan && (r.replaced[c.Topic] || errs[c.Topic] != nil) }
 	for _, g := range groups {
 		for _, u := range g.uses {
 			if r.replaced[u.topic] {
-				u.unsettled, u.err = true, nil
+				u.unsettled = true
+				u.err = nil // the topic reports its own state
 			} else if errs[u.topic] != nil {
 				u.fail(errs[u.topic])
 			}
 		}
-		g.changes = slices.DeleteFunc(g.changes, func(c change) bool { return !c.orphan && (r.replaced[c.Topic] || errs[c.Topic] != nil) })
+		g.changes = slices.DeleteFunc(g.changes, isUnconfirmed)
 	}
 }
 
@@ -252,7 +293,8 @@ func (r *round) lower(ctx context.Context, groups []*groupState) {
 	for _, g := range groups {
 		for _, c := range g.changes {
 			if _, known := index[c.position()]; !known {
-				index[c.position()], asked = len(asked), append(asked, c.position())
+				index[c.position()] = len(asked)
+				asked = append(asked, c.position())
 			}
 		}
 	}
@@ -268,10 +310,9 @@ func (r *round) lower(ctx context.Context, groups []*groupState) {
 				r.skipUnknown(g, c.GroupPartition)
 				continue
 			}
-			c.Offset, c.epoch = min(c.Offset, p.Offset), p.LeaderEpoch
-			s := c.stored
-			sameCommit := s != nil && s.Offset == c.Offset && s.Metadata == c.Metadata
-			if !sameCommit || s.LeaderEpoch != c.epoch && !g.share {
+			c.Offset = min(c.Offset, p.Offset)
+			c.epoch = p.LeaderEpoch
+			if !c.isStored(g) {
 				kept = append(kept, c)
 			}
 		}
@@ -282,12 +323,24 @@ func (r *round) lower(ctx context.Context, groups []*groupState) {
 	}
 }
 
-// skipUnknown handles an offset whose position is unknown. That is no error in a partition that has failed or that the source
-// has deleted, because that partition reports its own state.
+// isStored reports whether a lowered change would write what the group has already.
+func (c *change) isStored(g *groupState) bool {
+	s := c.stored
+	sameCommit := s != nil && s.Offset == c.Offset && s.Metadata == c.Metadata
+	// The start offset of a share group has no leader epoch.
+	return sameCommit && (g.share || s.LeaderEpoch == c.epoch)
+}
+
+// skipUnknown handles an offset whose position is unknown. That is no error in a partition that has failed or that the
+// source has deleted, because that partition reports its own state.
 func (r *round) skipUnknown(g *groupState, p source.GroupPartition) {
 	u := g.use(p.Topic)
 	u.unsettled = true
-	if u.err == nil && !r.replaced[p.Topic] && mirrorstate.PartitionOf(r.o.Groups.Metadata(), r.topics[p.Topic].ID, p.Partition).Failure == "" {
+	if u.err != nil || r.replaced[p.Topic] {
+		return
+	}
+	stored := mirrorstate.PartitionOf(r.o.Groups.Metadata(), r.topics[p.Topic].ID, p.Partition)
+	if stored.Failure == "" {
 		u.fail(fmt.Errorf("partition %s-%d has no leader on this cluster, or is not being copied", p.Topic, p.Partition))
 	}
 }
@@ -320,7 +373,8 @@ func (r *round) write(ctx context.Context, groups []*groupState) {
 
 // written records the outcome of writing a group's changes.
 func (g *groupState) written(result group.CopyResult) {
-	g.takenOver, g.copied = result.TakenOver, result == group.CopyResult{}
+	g.takenOver = result.TakenOver
+	g.copied = result == group.CopyResult{}
 	if !g.copied {
 		for _, c := range g.changes {
 			g.use(c.Topic).fail(result.Err)
@@ -335,21 +389,9 @@ func (r *round) writeShard(ctx context.Context, shard int32, groups []*groupStat
 	for _, g := range groups {
 		if g.share {
 			results[g] = r.writeShareGroup(ctx, g)
-			continue
+		} else {
+			requests = append(requests, r.copyRequest(g))
 		}
-		offsets := make([]group.CommitOffset, len(g.changes))
-		for i, c := range g.changes {
-			offsets[i] = group.CommitOffset{
-				Topic: c.Topic, TopicID: r.topics[c.Topic].ID, Partition: c.Partition, Offset: c.Offset, LeaderEpoch: c.epoch, Metadata: c.Metadata,
-			}
-		}
-		replaces := map[string]uint64{}
-		for _, u := range g.uses {
-			if u.resets {
-				replaces[u.topic] = u.local.Version
-			}
-		}
-		requests = append(requests, group.CopyRequest{Group: g.id, Offsets: offsets, Replaces: replaces})
 	}
 	if len(requests) == 0 {
 		return results
@@ -365,13 +407,38 @@ func (r *round) writeShard(ctx context.Context, shard int32, groups []*groupStat
 	return results
 }
 
+// copyRequest returns the request that stores the changes of a group other than a share group.
+func (r *round) copyRequest(g *groupState) group.CopyRequest {
+	offsets := make([]group.CommitOffset, len(g.changes))
+	for i, c := range g.changes {
+		offsets[i] = group.CommitOffset{
+			Topic:       c.Topic,
+			TopicID:     r.topics[c.Topic].ID,
+			Partition:   c.Partition,
+			Offset:      c.Offset,
+			LeaderEpoch: c.epoch,
+			Metadata:    c.Metadata,
+		}
+	}
+	// The version keeps a reset from replacing what a client has committed since the round read the group.
+	replaces := map[string]uint64{}
+	for _, u := range g.uses {
+		if u.resets {
+			replaces[u.topic] = u.local.Version
+		}
+	}
+	return group.CopyRequest{Group: g.id, Offsets: offsets, Replaces: replaces}
+}
+
+// writeShareGroup stores the changes of a share group. It deletes a whole topic from the group if the source has no
+// offset of that topic.
 func (r *round) writeShareGroup(ctx context.Context, g *groupState) group.CopyResult {
 	img := r.o.Groups.Metadata()
 	var resets []group.ShareReset
 	var deleted []*metadata.Topic
 	for _, c := range g.changes {
 		switch t := img.TopicByID(r.topics[c.Topic].ID); {
-		case t == nil:
+		case t == nil: // the copy was deleted during the round
 		case c.Offset < 0 && len(g.use(c.Topic).source) == 0:
 			deleted = append(deleted, t)
 		default:

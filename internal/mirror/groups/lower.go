@@ -7,8 +7,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 )
 
-// Lower moves the copied offsets of this broker's groups back to the ends at which partitions are about to be truncated. It does
-// not use the source. It returns the shards that it has left to other brokers.
+// Lower moves the copied offsets of this broker's groups back to the ends at which partitions are about to be
+// truncated. It does not use the source. It returns the shards that it has left to other brokers.
 func (s *Syncer) Lower(ctx context.Context, ends []mirroring.Position) (unserved []int32, _ error) {
 	select {
 	case s.turn <- struct{}{}:
@@ -47,8 +47,11 @@ func (s *Syncer) Lower(ctx context.Context, ends []mirroring.Position) (unserved
 
 // findOffsetsPast lists a change for each copied offset of one topic that is past the end of its partition.
 func (r *round) findOffsetsPast(ctx context.Context, g *groupState, u *use, ends []mirroring.Position) {
-	if len(ends) == 0 || !u.last.follows(u.local) {
+	if len(ends) == 0 {
 		return
+	}
+	if !u.last.follows(u.local) {
+		return // the offsets belong to this cluster's clients
 	}
 	if g.share {
 		u.err = r.readShareStarts(ctx, g, u)
@@ -56,7 +59,10 @@ func (r *round) findOffsetsPast(ctx context.Context, g *groupState, u *use, ends
 	for _, end := range ends {
 		if o := u.stored(end.Partition); o != nil && o.Offset > end.Offset {
 			c := change{epoch: end.LeaderEpoch}
-			c.Topic, c.Partition, c.Offset, c.Metadata = u.topic, o.Partition, end.Offset, o.Metadata
+			c.Topic = u.topic
+			c.Partition = o.Partition
+			c.Offset = end.Offset
+			c.Metadata = o.Metadata
 			g.changes = append(g.changes, c)
 		}
 	}

@@ -23,7 +23,8 @@ type observation struct {
 
 // follows reports whether no client has used a group here since it began to follow the source.
 func (o observation) follows(local group.TopicCopy) bool {
-	return !local.TakenOver || o.Follows && o.Local == local.Version
+	unusedSince := o.Follows && o.Local == local.Version
+	return !local.TakenOver || unusedSince
 }
 
 // A use is what a round knows about one group in one topic.
@@ -55,26 +56,34 @@ func (r *round) usesOf(g *groupState) (list []*use) {
 		if local, ok := g.local.Topics[name]; ok {
 			u.local = local
 		}
+		// An observation from before the topic last became a copy does not count.
 		if last := r.lastSeen(g.id, name); last.Since == r.topics[name].Since {
-			u.last, newest = last, max(newest, last.Since)
+			u.last = last
+			newest = max(newest, last.Since)
 		}
 		list = append(list, u)
 	}
-	for _, u := range list { // a share group has no commit times, so only its first observation shows an adoption
-		if t := r.topics[u.topic]; g.share && g.listed && t.Adopted && newest < t.Since {
+	if !g.share || !g.listed {
+		return list
+	}
+	// A share group has no commit times, so only its first observation shows an adoption.
+	for _, u := range list {
+		if t := r.topics[u.topic]; t.Adopted && newest < t.Since {
 			u.last.Use = mirrorstate.Use{Since: t.Since, Stale: true}
 		}
 	}
 	return list
 }
 
+// lastSeen returns the observation of the previous round, or else the one that the metadata log has.
 func (r *round) lastSeen(id, topic string) observation {
 	return cmp.Or(r.seen[useKey{id, topic}], observation{Use: r.stored[useKey{id, topic}]})
 }
 
 // use returns the use of a topic, or nil.
 func (g *groupState) use(topic string) *use {
-	if i, found := slices.BinarySearchFunc(g.uses, topic, func(u *use, topic string) int { return cmp.Compare(u.topic, topic) }); found {
+	byTopic := func(u *use, topic string) int { return cmp.Compare(u.topic, topic) }
+	if i, found := slices.BinarySearchFunc(g.uses, topic, byTopic); found {
 		return g.uses[i]
 	}
 	return nil
@@ -82,44 +91,63 @@ func (g *groupState) use(topic string) *use {
 
 // hashOffset returns a stored hash. That of several offsets is the sum.
 func hashOffset(partition int32, offset int64) uint64 {
+	b := binary.LittleEndian.AppendUint64(make([]byte, 0, 12), uint64(offset))
+	b = binary.LittleEndian.AppendUint32(b, uint32(partition))
 	h := fnv.New64a()
-	_, _ = h.Write(binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint64(make([]byte, 0, 12), uint64(offset)), uint32(partition))) // it cannot fail
+	_, _ = h.Write(b) // it cannot fail
 	return h.Sum64()
 }
 
-// decide sets whether a group follows the source: the cluster that has used it last wins. If both have used it between two
-// observations, the source wins only if that moves no offset back. Nothing changes while a client is using the group here.
+// decide sets whether a group follows the source: the cluster that has used it last wins. If both have used it between
+// two observations, the source wins only if that moves no offset back. Nothing changes while a client is using the
+// group here.
 func (u *use) decide(since int64, share bool) {
 	last := u.last
 	u.follows = last.follows(u.local)
-	if !u.read {
+	if !u.read { // an incomplete response shows no change at the source
 		u.now = last
 		return
 	}
-	u.now = observation{mirrorstate.Use{Since: since, Source: last.Source, Partitions: last.Partitions, Local: u.local.Version}, u.local.Active}
+	u.now = observation{
+		Use:    mirrorstate.Use{Since: since, Source: last.Source, Partitions: last.Partitions, Local: u.local.Version},
+		active: u.local.Active,
+	}
 	if len(u.source) > 0 {
-		u.now.Source, u.now.Partitions = 0, len(u.source)
+		u.now.Source = 0
+		u.now.Partitions = len(u.source)
 		for _, o := range u.source {
 			u.now.Source += hashOffset(o.Partition, o.Offset)
 		}
 	}
 	switch {
 	case last.Stale:
-		u.resets, u.now.Stale = !u.local.Active, u.local.Active
+		// The local offsets are from before the adoption, so the source's replace them once the group is idle here.
+		u.resets = !u.local.Active
+		u.now.Stale = u.local.Active
 		u.now.Overtaken = u.local.Active && u.distance().behind
 	case !u.follows && len(u.source) > 0:
-		d := u.distance()
-		known := last.Since == since && (last.Partitions > 0 || !last.Follows && last.MissingSince == 0) // durable omits the offsets that a group follows
-		moved := known && u.now.Source != last.Source && u.now.Partitions >= last.Partitions             // an expiry is no move
-		unused := !last.active && last.Local == u.now.Local
-		overtaken := d.behind && (moved || last.Overtaken)
-		onlySourceUsed := moved && unused
-		movesOnlyForward := overtaken && !d.ahead
-		u.resets = !u.local.Active && (onlySourceUsed || movesOnlyForward)
-		u.now.Overtaken = overtaken && !u.resets
+		u.decideAfterTakeover(since)
 	}
 	u.follows = u.follows || u.resets
 	u.now.Follows = share && u.follows
+}
+
+// decideAfterTakeover sets whether the source's offsets replace those that this cluster's clients have left.
+func (u *use) decideAfterTakeover(since int64) {
+	last := u.last
+	// durable omits the source's offsets while a group follows them.
+	mayBeOmitted := last.Follows || last.MissingSince != 0
+	known := last.Since == since && (last.Partitions > 0 || !mayBeOmitted)
+	// The expiry of some offsets changes the hash, but is no move.
+	moved := known && u.now.Source != last.Source && u.now.Partitions >= last.Partitions
+	unused := !last.active && last.Local == u.now.Local
+
+	d := u.distance()
+	overtaken := d.behind && (moved || last.Overtaken)
+	onlySourceUsed := moved && unused
+	movesOnlyForward := overtaken && !d.ahead
+	u.resets = !u.local.Active && (onlySourceUsed || movesOnlyForward)
+	u.now.Overtaken = overtaken && !u.resets
 }
 
 // A distance compares the local offsets with the source's.
@@ -132,12 +160,14 @@ type distance struct {
 func (u *use) distance() (d distance) {
 	for _, o := range u.source {
 		if local := u.stored(o.Partition); local != nil {
-			d.repeated, d.skipped = d.repeated+max(o.Offset-local.Offset, 0), d.skipped+max(local.Offset-o.Offset, 0)
+			d.repeated += max(o.Offset-local.Offset, 0)
+			d.skipped += max(local.Offset-o.Offset, 0)
 		} else if o.Offset > 0 {
 			d.incomplete = true
 		}
 	}
-	d.behind, d.ahead = d.repeated > 0 || d.incomplete, d.skipped > 0
+	d.behind = d.repeated > 0 || d.incomplete
+	d.ahead = d.skipped > 0
 	return d
 }
 
@@ -168,14 +198,14 @@ func (u *use) trackMissing(orphans []int, now int64) {
 	for _, i := range orphans {
 		u.now.Missing += hashOffset(u.local.Offsets[i].Partition, 0)
 	}
-	u.now.MissingSince = now
+	u.now.MissingSince = now // with another set of offsets the delay begins again, so that each one gets all of it
 	if u.now.Missing == u.last.Missing {
 		u.now.MissingSince = u.last.MissingSince
 	}
 }
 
-// durable returns what the metadata log must have instead of stored, so that another coordinator decides in the same way. It
-// stays the same while the group is in use on either cluster.
+// durable returns what the metadata log must have instead of stored, so that another coordinator decides in the same
+// way. It stays the same while the group is in use on either cluster.
 func (u *use) durable(stored mirrorstate.Use, adopted bool) mirrorstate.Use {
 	now := u.now.Use
 	switch {
@@ -185,12 +215,18 @@ func (u *use) durable(stored mirrorstate.Use, adopted bool) mirrorstate.Use {
 		}
 		return stored
 	case u.follows:
-		now.Source, now.Partitions = 0, 0
-		if now.MissingSince == 0 && !(now.Follows && (adopted || u.local.TakenOver)) {
+		// These change with each commit at the source.
+		now.Source = 0
+		now.Partitions = 0
+		// Without an entry, the next coordinator would take such a share group for a stale or a used one.
+		needsEntry := now.Follows && (adopted || u.local.TakenOver)
+		if now.MissingSince == 0 && !needsEntry {
 			return mirrorstate.Use{}
 		}
 	case u.local.Active || u.last.Local != now.Local:
-		if stored.Since == now.Since && !stored.Follows && stored.Overtaken == now.Overtaken && stored.MissingSince == 0 {
+		// The version changes with each commit here, so the stored entry stays while it shows the same takeover.
+		showsTakeover := stored.Since == now.Since && !stored.Follows && stored.MissingSince == 0
+		if showsTakeover && stored.Overtaken == now.Overtaken {
 			return stored
 		}
 	}
@@ -219,7 +255,8 @@ func (r *round) remember(ctx context.Context, groups []*groupState) {
 		}
 	}
 	for chunk := range slices.Chunk(changes, changesMax) {
-		if _, err := r.o.Change(ctx, mirrorstate.Change{Access: &mirrorstate.Access{GroupUses: chunk}}); err != nil {
+		change := mirrorstate.Change{Access: &mirrorstate.Access{GroupUses: chunk}}
+		if _, err := r.o.Change(ctx, change); err != nil {
 			r.fail(err)
 			return
 		}
