@@ -18,8 +18,8 @@ type coverage struct {
 	parts  []Part               // of which the backup has anything
 	unread []Missing            // the topics and partitions that the backup has given up
 
-	// inferredFrom is empty unless an earlier release has taken the backup. It is then the ID of the first of the consecutive
-	// backups from which the scope is inferred.
+	// inferredFrom is empty unless an earlier release has taken the backup. It is then the ID of the first of the
+	// consecutive backups from which the scope is inferred.
 	inferredFrom string
 }
 
@@ -64,8 +64,8 @@ func coverageOf(m *Manifest) *coverage {
 	return c
 }
 
-// lacksRecordsOf reports whether c has given up a wanted partition of which other has later records. A backup usually keeps what
-// the previous one had of such a partition, but not with --full or with a new key.
+// lacksRecordsOf reports whether c has given up a wanted partition of which other has later records. A backup usually
+// keeps what the previous one had of such a partition, but not with --full or with a new key.
 func (c *coverage) lacksRecordsOf(other *coverage, want Selection) bool {
 	return slices.ContainsFunc(c.unread, func(gap Missing) bool {
 		theirs, found := other.topics[gap.Topic]
@@ -76,6 +76,7 @@ func (c *coverage) lacksRecordsOf(other *coverage, want Selection) bool {
 		if !has {
 			return true
 		}
+		// The offsets of a recreated topic cannot be compared with those of the earlier one.
 		return ours.id == theirs.id && ours.end(gap.Partition) < theirs.end(gap.Partition)
 	})
 }
@@ -92,7 +93,9 @@ func (c *coverage) unselected(name string) bool { return !c.scope.Selects(name) 
 // isAsWide reports whether e was asked for all wanted parts and topics that other has. lacks decides for each topic.
 func (e *Entry) isAsWide(other *Entry, want Selection, lacks func(*coverage, string) bool) bool {
 	switch {
-	case e.Series.includes(other.Series), other.lost:
+	case e.Series.includes(other.Series):
+		return true
+	case other.lost: // without its manifest, it restores nothing
 		return true
 	case e.coverage == nil, other.coverage == nil: // what cannot be compared is not known to be redundant
 		return false
@@ -111,8 +114,8 @@ func (e *Entry) isAsWide(other *Entry, want Selection, lacks func(*coverage, str
 	return true
 }
 
-// covers reports whether e can replace an earlier backup for the wanted topics. It must be of the same cluster, and have at least
-// the same topics and parts, apart from topics that were deleted in between.
+// covers reports whether e can replace an earlier backup for the wanted topics. It must be of the same cluster, and
+// have at least the same topics and parts, apart from topics that were deleted in between.
 //
 // It relies on each backup to report a selected topic that it cannot see, unless the cluster confirms the deletion.
 func (e *Entry) covers(earlier *Entry, want Selection) bool {
@@ -123,8 +126,8 @@ func (e *Entry) covers(earlier *Entry, want Selection) bool {
 	return !areKnown || !e.coverage.lacksRecordsOf(earlier.coverage, want)
 }
 
-// readCoverage completes the finished backups in list for the methods above. It reads no manifest if all are complete and have the
-// same scope. It calls afterEach, if that is not nil, after each manifest.
+// readCoverage completes the finished backups in list for the methods above. It reads no manifest if all are complete
+// and have the same scope. It calls afterEach, if that is not nil, after each manifest.
 func (r *Repository) readCoverage(ctx context.Context, list []*Entry, afterEach func(context.Context) error) error {
 	needsManifest := func(e *Entry) bool {
 		return e.Series.Scope == "" || e.Series.Scope != list[0].Series.Scope || e.Gaps > 0

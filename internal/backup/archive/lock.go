@@ -9,16 +9,21 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/objectstore"
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
-// The ages, by the store's clock, at which the lock of a prune and the pending object of a backup are taken to belong to
-// a process that has ended.
+// The ages, by the store's clock, at which the lock of a prune and the pending object of a backup are taken to belong
+// to a process that has ended.
 const (
 	lockLife    = 2 * time.Minute
 	pendingLife = time.Hour
 )
 
 var errLockLost = fmt.Errorf("the prune was too slow to keep its lock: %w", context.DeadlineExceeded)
+
+// hasExpired reports whether a lock no longer counts. One from the future expires too, because it would otherwise stop
+// backups and prunes until the store's clock reaches it.
+func hasExpired(written, now time.Time) bool { return now.Sub(written).Abs() > lockLife }
 
 // modified returns the time of an object, which is the store's clock if the object was just written.
 func (r *Repository) modified(ctx context.Context, key string) (at time.Time, _ error) {
@@ -49,7 +54,7 @@ func (r *Repository) awaitPrunes(ctx context.Context, key string, write func() e
 			return err
 		}
 		now, err := r.modified(ctx, key)
-		if err != nil || now.Sub(newest).Abs() > lockLife {
+		if err != nil || hasExpired(newest, now) {
 			return err
 		}
 		if err := wait.Wait(ctx); err != nil {
@@ -61,27 +66,32 @@ func (r *Repository) awaitPrunes(ctx context.Context, key string, write func() e
 // reserveLocks creates the directory of the locks in a folder, because a prune cannot do that once the disk is full.
 func (r *Repository) reserveLocks() {
 	if folder, ok := r.store.(*objectstore.Folder); ok {
-		folder.Reserve(r.place.Prefix + strings.TrimSuffix(locksDir, "/")) // if this fails, writing the lock creates the directory
+		// If this fails, writing the lock creates the directory.
+		folder.Reserve(r.place.Prefix + strings.TrimSuffix(locksDir, "/"))
 	}
 }
 
 // A lock keeps backups from finishing while a prune runs.
 type lock struct {
-	r       *Repository
-	key     string
-	renewed time.Time // when the last successful write began; without a monotonic reading, so that a suspension counts
+	r   *Repository
+	key string
+
+	// renewed is when the last successful write began. It has no monotonic reading, so that a suspension counts.
+	renewed time.Time
 }
 
 // renew writes the lock if that is due. It fails if the lock may have expired, because a backup can have finished then.
 func (l *lock) renew(ctx context.Context) error {
 	now := time.Now().Round(0)
-	if !l.renewed.IsZero() && now.Sub(l.renewed) < lockLife/8 {
+	wasHeld := !l.renewed.IsZero()
+	if wasHeld && now.Sub(l.renewed) < lockLife/8 {
 		return nil
 	}
 	if err := l.r.put(ctx, l.key, nil); err != nil { // an empty file needs no space on a full disk
 		return err
 	}
-	if !l.renewed.IsZero() && time.Since(l.renewed) > lockLife*3/4 {
+	// The time is read after the write, because the earlier lock had to last until then.
+	if wasHeld && time.Since(l.renewed) > lockLife*3/4 {
 		return errLockLost
 	}
 	l.renewed = now
@@ -90,9 +100,13 @@ func (l *lock) renew(ctx context.Context) error {
 
 // delete deletes objects while the lock is valid.
 func (l *lock) delete(ctx context.Context, keys ...string) error {
+	if invariant.Enabled() {
+		invariant.Assert(l.checkWritten())
+	}
 	if err := l.renew(ctx); err != nil {
 		return err
 	}
+	// The lock is not renewed during the request, so the request must end before the lock expires.
 	ctx, cancel := context.WithTimeoutCause(ctx, lockLife/2, errLockLost)
 	defer cancel()
 	err := l.r.delete(ctx, keys...)
@@ -102,7 +116,17 @@ func (l *lock) delete(ctx context.Context, keys ...string) error {
 	return err
 }
 
-// acquire writes the lock, and returns the store's time. It fails if another prune is running, and deletes expired locks.
+// checkWritten checks that a deletion follows acquire. Otherwise renew would write the lock for the first time, and
+// backups could have finished since the plan.
+func (l *lock) checkWritten() error {
+	if l.renewed.IsZero() {
+		return fmt.Errorf("a prune would delete objects before it has written its lock %s", l.key)
+	}
+	return nil
+}
+
+// acquire writes the lock, and returns the store's time. It fails if another prune is running, and deletes expired
+// locks.
 func (l *lock) acquire(ctx context.Context) (time.Time, error) {
 	l.renewed = time.Time{}
 	if err := l.renew(ctx); err != nil {
@@ -112,23 +136,27 @@ func (l *lock) acquire(ctx context.Context) (time.Time, error) {
 	if err != nil {
 		return now, err
 	}
+	// The lock is written before the listing, so that of two prunes at least one sees the other.
 	var expired []string
 	running := false
 	err = l.r.list(ctx, locksDir, func(o objectstore.Object) error {
 		switch {
 		case o.Key == l.key || !lockKey().MatchString(o.Key):
-		case now.Sub(o.Modified).Abs() > lockLife:
+		case hasExpired(o.Modified, now):
 			expired = append(expired, o.Key)
 		default:
 			running = true
 		}
 		return nil
 	})
-	if err == nil && running {
-		err = fmt.Errorf("another prune of %s is running, or was killed less than %v ago; try again later", l.r.URL(), lockLife)
+	switch {
+	case err != nil:
+		return now, err
+	case running:
+		return now, fmt.Errorf("another prune of %s is running, or was killed less than %v ago; try again later",
+			l.r.URL(), lockLife)
+	case expired != nil:
+		return now, l.delete(ctx, expired...)
 	}
-	if err == nil && expired != nil {
-		err = l.delete(ctx, expired...)
-	}
-	return now, err
+	return now, nil
 }

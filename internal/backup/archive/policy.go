@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// A Policy says which backups a prune deletes. If it has rules, which are the fields that start with Keep, it deletes the
-// backups that no rule keeps. For each backup, the rules count only the later ones that cover it. They apply to all of
-// those, and again to the complete ones, so that partial or emptied backups never replace those. A backup that has what the
-// cluster has lost is deleted only by Delete.
+// A Policy says which backups a prune deletes. If it has rules, which are the fields that start with Keep, it deletes
+// the backups that no rule keeps. For each backup, the rules count only the later ones that cover it. They apply to all
+// of those, and again to the complete ones, so that partial or emptied backups never replace those. A backup that has
+// what the cluster has lost is deleted only by Delete.
 type Policy struct {
 	Keep       int           // the number of newest backups to keep
 	KeepWithin time.Duration // keep the backups that are at most this much older than the newest one
@@ -37,13 +37,16 @@ func isComplete(e *Entry) bool { return e.State == Complete }
 func (p Policy) choose(list []*Entry) (map[string]bool, error) {
 	doomed := map[string]bool{}
 	for _, id := range p.Delete {
-		if !p.resumed && !slices.ContainsFunc(list, func(e *Entry) bool { return e.ID == id }) {
+		exists := slices.ContainsFunc(list, func(e *Entry) bool { return e.ID == id })
+		if !exists && !p.resumed {
 			return nil, fmt.Errorf("there is no finished backup %.100q", id)
 		}
 		doomed[id] = true
 	}
+	// The rules see only the rest, so that a backup of Delete replaces no other one.
 	rest := only(list, func(e *Entry) bool { return !doomed[e.ID] })
-	if len(rest) == 0 || !slices.ContainsFunc(rest, isComplete) && slices.ContainsFunc(list, isComplete) {
+	losesLastComplete := slices.ContainsFunc(list, isComplete) && !slices.ContainsFunc(rest, isComplete)
+	if len(rest) == 0 || losesLastComplete {
 		return nil, errors.New("a prune never deletes the last backup, or the last complete one")
 	}
 	if !p.hasRules() {
@@ -62,12 +65,28 @@ func (p Policy) choose(list []*Entry) (map[string]bool, error) {
 	return doomed, nil
 }
 
+// checkKeepsNewest checks that the newest backup and the newest complete one stay, apart from those of Delete.
+func (p Policy) checkKeepsNewest(list []*Entry, doomed map[string]bool) error {
+	rest := only(list, func(e *Entry) bool { return !slices.Contains(p.Delete, e.ID) })
+	for _, class := range [][]*Entry{rest, only(rest, isComplete)} {
+		if len(class) == 0 {
+			continue
+		}
+		if newest := class[len(class)-1]; doomed[newest.ID] {
+			return fmt.Errorf("a prune would delete %s, the newest backup or the newest complete one", newest.ID)
+		}
+	}
+	return nil
+}
+
 // keptAmongCovering returns the backups that the rules keep if each competes only with the later ones that cover it.
 func (p Policy) keptAmongCovering(list []*Entry) map[*Entry]bool {
-	kept, keptOfAll := map[*Entry]bool{}, p.keptAmong(list)
+	kept := map[*Entry]bool{}
+	keptOfAll := p.keptAmong(list)
 	for i, e := range list {
-		covering := only(list[i+1:], func(later *Entry) bool { return later.covers(e, Selection{}) && later.isProvenFor(e) })
-		if len(covering) == len(list[i+1:]) {
+		canReplace := func(later *Entry) bool { return later.covers(e, Selection{}) && later.isProvenFor(e) }
+		covering := only(list[i+1:], canReplace)
+		if len(covering) == len(list[i+1:]) { // the usual case, in which the rules need not run again
 			kept[e] = keptOfAll[e]
 		} else {
 			kept[e] = p.keptAmong(slices.Concat(list[:i+1], covering))[e]
@@ -78,7 +97,9 @@ func (p Policy) keptAmongCovering(list []*Entry) map[*Entry]bool {
 
 // keptAmong returns the backups that the rules keep if each later one in list can replace each earlier one.
 func (p Policy) keptAmong(list []*Entry) map[*Entry]bool {
-	kept, plausible := map[*Entry]bool{}, only(list, func(e *Entry) bool { return !e.emptied })
+	kept := map[*Entry]bool{}
+	plausible := only(list, func(e *Entry) bool { return !e.emptied })
+	// The rules apply to each class, so that partial or emptied backups never replace the others.
 	for _, class := range [][]*Entry{list, only(list, isComplete), plausible, only(plausible, isComplete)} {
 		p.keep(class, kept)
 	}
@@ -93,7 +114,8 @@ func (p Policy) uncovered(list []*Entry, doomed map[string]bool) (ids []string) 
 	rest := only(list, func(e *Entry) bool { return !slices.Contains(p.Delete, e.ID) })
 	kept := p.keptAmong(rest)
 	for _, e := range rest {
-		if !doomed[e.ID] && !kept[e] && !e.maybeNewest {
+		staysAnyway := kept[e] || e.maybeNewest
+		if !doomed[e.ID] && !staysAnyway {
 			ids = append(ids, e.ID)
 		}
 	}
@@ -102,7 +124,8 @@ func (p Policy) uncovered(list []*Entry, doomed map[string]bool) (ids []string) 
 
 // keep adds the newest backup of list to kept, and those that a rule keeps.
 func (p Policy) keep(list []*Entry, kept map[*Entry]bool) {
-	for _, e := range list[max(0, len(list)-max(1, p.Keep, p.countWithin(list))):] {
+	count := max(1, p.Keep, p.countWithin(list))
+	for _, e := range list[max(0, len(list)-count):] {
 		kept[e] = true
 	}
 	keepPeriods(list, kept, p.KeepDaily, func(t time.Time) (int, int) { return t.Year(), t.YearDay() })
@@ -110,25 +133,28 @@ func (p Policy) keep(list []*Entry, kept map[*Entry]bool) {
 	keepPeriods(list, kept, p.KeepMonthly, func(t time.Time) (int, int) { return t.Year(), int(t.Month()) })
 }
 
-// countWithin returns how many of the newest backups KeepWithin keeps. An interval that would expire all earlier backups
-// at once counts as a usual one, because it cannot be told from a clock that has jumped.
+// countWithin returns how many of the newest backups KeepWithin keeps. An interval that would expire all earlier
+// backups at once counts as a usual one, because it cannot be told from a clock that has jumped.
 func (p Policy) countWithin(list []*Entry) int {
 	if p.KeepWithin == 0 {
 		return 0
 	}
-	left, usual := p.KeepWithin, usualInterval(list)
+	left := p.KeepWithin
+	usual := usualInterval(list)
 	for i := len(list) - 1; i > 0; i-- {
 		interval := list[i].Taken.Sub(list[i-1].Taken)
 		if p.isJump(interval) {
 			interval = usual
 		}
-		if left -= interval; left < 0 {
+		left -= interval
+		if left < 0 {
 			return len(list) - i
 		}
 	}
 	return len(list)
 }
 
+// isJump reports whether the time between two backups cannot be told from a clock that has jumped; see countWithin.
 func (p Policy) isJump(interval time.Duration) bool {
 	return p.KeepWithin > 0 && interval > max(p.KeepWithin, 2*day)
 }
@@ -158,7 +184,8 @@ func keepPeriods(list []*Entry, kept map[*Entry]bool, n int, period func(time.Ti
 		case e.misdated():
 			kept[e] = true
 		case !seen[key]:
-			kept[e], seen[key] = true, true
+			kept[e] = true
+			seen[key] = true
 		}
 	}
 }
@@ -171,8 +198,13 @@ func (p Policy) warnings(list []*Entry, doomed map[string]bool) (warnings []stri
 			continue
 		}
 		warnings = append(warnings, e.Warnings...)
-		if i > first && !doomed[list[i-1].ID] && p.isJump(e.Taken.Sub(list[i-1].Taken)) {
-			warnings = append(warnings, fmt.Sprintf("--keep-within does not count the long time between the backups %s and %s, because a clock may have been wrong", list[i-1].ID, e.ID))
+		if i <= first {
+			continue // KeepWithin does not keep the previous backup
+		}
+		previous := list[i-1]
+		if !doomed[previous.ID] && p.isJump(e.Taken.Sub(previous.Taken)) {
+			warnings = append(warnings, fmt.Sprintf("--keep-within does not count the long time "+
+				"between the backups %s and %s, because a clock may have been wrong", previous.ID, e.ID))
 		}
 	}
 	return warnings

@@ -10,12 +10,14 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/objectstore"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
 // deletionsPerRequest is S3's limit.
 const deletionsPerRequest = 1000
 
-// lockAttempts is how often a prune takes its lock. That is enough for an outage of ten minutes that affects only deletions.
+// lockAttempts is how often a prune takes its lock. That is enough for an outage of ten minutes that affects only
+// deletions.
 const lockAttempts = 10
 
 // A Pruning is the result of a prune.
@@ -31,6 +33,7 @@ type Pruning struct {
 	Warnings  []string `json:"warnings,omitempty"`
 
 	sizes     map[string]int64 // of all data objects, by key
+	used      map[string]bool  // the keys that kept and pending backups need, and the IDs of the pending ones
 	unused    map[string]int64 // the part of sizes to delete
 	abandoned []*Entry         // unfinished backups, and finished ones with documents that they no longer need
 }
@@ -39,7 +42,8 @@ type Pruning struct {
 // manifest that it keeps. It may be interrupted at any point, and may run concurrently with backups.
 func (r *Repository) Prune(ctx context.Context, policy Policy, dryRun bool) (*Pruning, error) {
 	now := time.Now()
-	p, err := r.planPrune(ctx, policy, now, nil) // also keeps a lock out of a URL that has no backups
+	// A plan without the lock also keeps a lock out of a URL that has no backups.
+	p, err := r.planPrune(ctx, policy, now, nil)
 	if err != nil {
 		return nil, fmt.Errorf("%w; nothing was deleted", err)
 	}
@@ -54,21 +58,23 @@ func (r *Repository) Prune(ctx context.Context, policy Policy, dryRun bool) (*Pr
 		r.delete(ctx, l.key) // it expires if this fails
 	}()
 	var earlier *Pruning
-	for attempt := 1; ; attempt++ { // a backup can finish while the lock has expired, so each attempt needs a new plan
+	// A backup can finish while the lock has expired, so each attempt needs a new plan.
+	for attempt := 1; ; attempt++ {
 		if now, err = l.acquire(ctx); err == nil {
 			p, err = r.planPrune(ctx, policy, now, l)
 		}
 		if err == nil {
 			err = r.applyPrune(ctx, p, l)
 			p.include(earlier)
-			earlier, policy.resumed = p, true
+			earlier = p
+			policy.resumed = true
 		}
 		if !errors.Is(err, errLockLost) || attempt == lockAttempts {
 			break
 		}
 	}
 	switch {
-	case err != nil && earlier != nil:
+	case err != nil && earlier != nil: // an attempt has begun to delete
 		return nil, fmt.Errorf("the prune of %s has stopped, and can be repeated: %w", r.URL(), err)
 	case err != nil:
 		return nil, fmt.Errorf("%w; nothing was deleted", err)
@@ -76,13 +82,14 @@ func (r *Repository) Prune(ctx context.Context, policy Policy, dryRun bool) (*Pr
 	return p, r.abortUploads(ctx, p, now)
 }
 
-// abortUploads frees the parts that interrupted backups have left. That needs permissions of its own, which many policies
-// leave out. The backups are pruned by then, so a denial is only a warning.
+// abortUploads frees the parts that interrupted backups have left. That needs permissions of its own, which many
+// policies leave out. The backups are pruned by then, so a denial is only a warning.
 func (r *Repository) abortUploads(ctx context.Context, p *Pruning, now time.Time) error {
 	_, err := objectstore.AbortUploads(ctx, r.store, r.place.Prefix+dataDir, now.Add(-pendingLife))
 	if errors.Is(err, objectstore.ErrDenied) {
-		p.Warnings = append(p.Warnings, fmt.Sprintf("unfinished uploads were not removed; permit s3:ListBucketMultipartUploads and "+
-			"s3:AbortMultipartUpload, or give the bucket a lifecycle rule that aborts them: %v", err))
+		p.Warnings = append(p.Warnings, fmt.Sprintf("unfinished uploads were not removed; "+
+			"permit s3:ListBucketMultipartUploads and s3:AbortMultipartUpload, "+
+			"or give the bucket a lifecycle rule that aborts them: %v", err))
 		return nil
 	}
 	return err
@@ -93,7 +100,9 @@ func (p *Pruning) include(earlier *Pruning) {
 	if earlier == nil {
 		return
 	}
-	gone := slices.DeleteFunc(earlier.Deleted, func(id string) bool { return slices.Contains(p.Deleted, id) || slices.Contains(p.Kept, id) })
+	// The earlier attempt has not completed its plan, so only what this one no longer found counts.
+	stillExisted := func(id string) bool { return slices.Contains(p.Deleted, id) || slices.Contains(p.Kept, id) }
+	gone := slices.DeleteFunc(earlier.Deleted, stillExisted)
 	p.Deleted = append(gone, p.Deleted...)
 	for key, size := range earlier.unused {
 		if _, exists := p.sizes[key]; !exists {
@@ -103,19 +112,29 @@ func (p *Pruning) include(earlier *Pruning) {
 }
 
 func (p *Pruning) addUnused(key string, size int64) {
-	p.unused[key], p.Objects, p.Bytes = size, p.Objects+1, p.Bytes+size
+	p.unused[key] = size
+	p.Objects++
+	p.Bytes += size
 }
 
-// planPrune only reads. l is nil for a dry run.
+// planPrune decides what a prune deletes. It writes nothing but the lock, which is nil for a dry run.
 func (r *Repository) planPrune(ctx context.Context, policy Policy, now time.Time, l *lock) (*Pruning, error) {
-	p, used := &Pruning{DryRun: l == nil, Deleted: []string{}, Kept: []string{}}, map[string]bool{}
-	sizes, err := r.dataSizes(ctx, false)
+	// The data objects are listed first, so that those of a backup that begins later are not taken for unused ones.
+	const exclusive = false // a prune leaves the objects alone that no backup has written
+	sizes, err := r.dataSizes(ctx, exclusive)
 	if err != nil {
 		return nil, err
 	}
-	p.sizes, p.unused = sizes, map[string]int64{}
+	p := &Pruning{
+		DryRun:  l == nil,
+		Deleted: []string{},
+		Kept:    []string{},
+		sizes:   sizes,
+		used:    map[string]bool{},
+		unused:  map[string]int64{},
+	}
 	// The pending objects come before the manifests, because a backup deletes the one after writing the other.
-	if err := r.usedByPending(ctx, p, now, used); err != nil {
+	if err := r.readPending(ctx, p, now); err != nil {
 		return nil, err
 	}
 	all, err := r.List(ctx)
@@ -126,7 +145,8 @@ func (r *Repository) planPrune(ctx context.Context, policy Policy, now time.Time
 	if len(list) == 0 {
 		return nil, fmt.Errorf("%s has no finished backup", r.URL())
 	}
-	var renew func(context.Context) error
+	// Reading all manifests can take longer than the lock lasts.
+	renew := func(context.Context) error { return nil }
 	if l != nil {
 		renew = l.renew
 	}
@@ -137,59 +157,98 @@ func (r *Repository) planPrune(ctx context.Context, policy Policy, now time.Time
 	if err != nil {
 		return nil, err
 	}
-	p.Uncovered = policy.uncovered(list, doomed)
+	p.Uncovered = policy.uncovered(list, doomed) // before hold, which takes backups out of doomed for another reason
 	p.Held = policy.hold(list, doomed)
 	p.Warnings = policy.warnings(list, doomed)
-	var broken error
-	var intact []*Entry // of those that stay
+	if invariant.Enabled() {
+		invariant.Assert(policy.checkKeepsNewest(list, doomed))
+	}
+	var kept []*Entry
 	for _, e := range list {
 		if doomed[e.ID] {
 			p.Deleted = append(p.Deleted, e.ID)
-			continue
-		}
-		m, err := r.Load(ctx, e.ID)
-		if IsLost(err) {
-			err = fmt.Errorf("%w; give up this backup with --delete %s", err, e.ID)
-		}
-		if err == nil && l != nil {
-			err = l.renew(ctx)
-		}
-		if err != nil {
-			return nil, err
-		}
-		whole := true
-		for o := range m.objects {
-			used[o.Key] = true
-			if sizes[o.Key] != o.Size {
-				whole, broken = false, r.objectError(o.Key, errors.New("the object is missing or has a wrong size"))
-			}
-		}
-		p.Kept = append(p.Kept, e.ID)
-		if whole && !e.emptied {
-			intact = append(intact, e)
+		} else {
+			p.Kept = append(p.Kept, e.ID)
+			kept = append(kept, e)
 		}
 	}
-	isIrreplaceable := func(e *Entry) bool {
-		isExpired := doomed[e.ID] && !slices.Contains(policy.Delete, e.ID)
-		return isExpired && !slices.ContainsFunc(intact, func(kept *Entry) bool { return kept.covers(e, Selection{}) })
+	remaining, err := r.readKept(ctx, p, kept, renew)
+	if err != nil {
+		return nil, err
 	}
-	switch {
-	case broken == nil:
-	case intact == nil:
-		return nil, fmt.Errorf("no backup that would be kept has all of its objects: %w", broken)
-	case slices.ContainsFunc(list, isIrreplaceable):
-		return nil, fmt.Errorf("the intact backups that would be kept cover less than one that would be deleted: %w", broken)
+	isExpired := func(e *Entry) bool { return doomed[e.ID] && !slices.Contains(policy.Delete, e.ID) }
+	if err := remaining.checkReplaces(only(list, isExpired)); err != nil {
+		return nil, err
 	}
 	for key, size := range sizes {
-		if !used[key] && !used[writerOf(key)] {
+		if !p.isUsed(key) {
 			p.addUnused(key, size)
 		}
 	}
 	return p, r.checkListing(ctx, all, p)
 }
 
-// usedByPending adds the objects of the backups that may be running or can be resumed to used, and also their IDs.
-func (r *Repository) usedByPending(ctx context.Context, p *Pruning, now time.Time, used map[string]bool) error {
+// isUsed reports whether a kept or pending backup needs a data object. A pending backup needs all that it has written,
+// because its pending object may not list them yet.
+func (p *Pruning) isUsed(key string) bool { return p.used[key] || p.used[writerOf(key)] }
+
+// A remainder is the condition of the backups that a prune keeps.
+type remainder struct {
+	intact []*Entry // those that have all of their objects, and are not emptied
+	broken error    // names an object that one of the others lacks, or is nil
+}
+
+// readKept adds the objects of the kept backups to p.used. It calls renew after each manifest.
+func (r *Repository) readKept(
+	ctx context.Context, p *Pruning, kept []*Entry, renew func(context.Context) error,
+) (found remainder, _ error) {
+	for _, e := range kept {
+		// Without this manifest, any object might be one that the backup needs.
+		m, err := r.Load(ctx, e.ID)
+		if IsLost(err) {
+			return found, fmt.Errorf("%w; give up this backup with --delete %s", err, e.ID)
+		}
+		if err != nil {
+			return found, err
+		}
+		if err := renew(ctx); err != nil {
+			return found, err
+		}
+		whole := true
+		for o := range m.objects {
+			p.used[o.Key] = true
+			if p.sizes[o.Key] != o.Size {
+				whole = false
+				found.broken = r.objectError(o.Key, errors.New("the object is missing or has a wrong size"))
+			}
+		}
+		if whole && !e.emptied {
+			found.intact = append(found.intact, e)
+		}
+	}
+	return found, nil
+}
+
+// checkReplaces fails if the rules would delete a backup in favor of broken ones. They have only seen the manifests.
+func (r remainder) checkReplaces(expired []*Entry) error {
+	isIrreplaceable := func(e *Entry) bool {
+		return !slices.ContainsFunc(r.intact, func(kept *Entry) bool { return kept.covers(e, Selection{}) })
+	}
+	switch {
+	case r.broken == nil:
+		return nil
+	case len(r.intact) == 0:
+		return fmt.Errorf("no backup that would be kept has all of its objects: %w", r.broken)
+	case slices.ContainsFunc(expired, isIrreplaceable):
+		return fmt.Errorf("the intact backups that would be kept cover less than one that would be deleted: %w",
+			r.broken)
+	}
+	return nil
+}
+
+// readPending adds the objects and the IDs of the backups that may be running or can be resumed to p.used. It adds the
+// backups with documents that are no longer needed to p.abandoned.
+func (r *Repository) readPending(ctx context.Context, p *Pruning, now time.Time) error {
 	entries, err := r.scan(ctx)
 	if err != nil {
 		return err
@@ -202,20 +261,25 @@ func (r *Repository) usedByPending(ctx context.Context, p *Pruning, now time.Tim
 	}
 	for _, e := range entries {
 		written, pending := e.documents[pendingSuffix]
+		// Until a later backup has finished, an interrupted one can be resumed, however old it is.
+		isOvertaken := now.Sub(written) > pendingLife && written.Before(lastFinished)
 		switch {
-		case e.has(deletingSuffix), pending && e.has(manifestSuffix), pending && now.Sub(written) > pendingLife && written.Before(lastFinished):
+		case e.has(deletingSuffix): // a prune was interrupted
 			p.abandoned = append(p.abandoned, e)
-		case pending:
+		case !pending:
+		case e.has(manifestSuffix), isOvertaken:
+			p.abandoned = append(p.abandoned, e)
+		default:
 			m, err := r.load(ctx, e.ID, pendingSuffix)
 			if errors.Is(err, ErrMissing) {
-				continue
+				continue // the backup has finished since the scan, so its manifest is read next
 			}
 			if err != nil {
 				return err
 			}
-			used[e.ID] = true
+			p.used[e.ID] = true
 			for o := range m.objects {
-				used[o.Key] = true
+				p.used[o.Key] = true
 			}
 		}
 	}
@@ -255,7 +319,9 @@ func holdsIn(list []*Entry) (holds []Hold) {
 }
 
 func sortHolds(holds []Hold) []Hold {
-	slices.SortFunc(holds, func(a, b Hold) int { return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.ReportedBy, b.ReportedBy)) })
+	slices.SortFunc(holds, func(a, b Hold) int {
+		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.ReportedBy, b.ReportedBy))
+	})
 	return slices.Compact(holds)
 }
 
@@ -274,10 +340,15 @@ func (p Policy) hold(list []*Entry, doomed map[string]bool) (held []Hold) {
 	return held
 }
 
-// applyPrune deletes the manifests before any data, and each backup's documents in an order that never shows it as corrupt.
+// applyPrune deletes the manifests before any data, and each backup's documents in an order that never shows it as
+// corrupt.
 func (r *Repository) applyPrune(ctx context.Context, p *Pruning, l *lock) error {
+	if invariant.Enabled() {
+		invariant.Assert(p.checkDeletions())
+	}
 	var documents []string
 	for _, e := range p.abandoned {
+		// The summary goes first, because one without any other document shows a lost manifest.
 		if !e.has(manifestSuffix) {
 			documents = append(documents, keyOf(e.ID, summarySuffix))
 		}
@@ -289,6 +360,7 @@ func (r *Repository) applyPrune(ctx context.Context, p *Pruning, l *lock) error 
 		}
 	}
 	for _, id := range p.Deleted {
+		// This object explains the missing manifest if the prune is interrupted.
 		if err := r.put(ctx, keyOf(id, deletingSuffix), nil); err != nil {
 			return err
 		}
@@ -301,6 +373,28 @@ func (r *Repository) applyPrune(ctx context.Context, p *Pruning, l *lock) error 
 	for keys := range slices.Chunk(slices.Sorted(maps.Keys(p.unused)), deletionsPerRequest) {
 		if err := l.delete(ctx, keys...); err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// checkDeletions checks that a plan was made under the lock, and deletes nothing that it keeps, holds or needs.
+func (p *Pruning) checkDeletions() error {
+	switch {
+	case p.DryRun:
+		return errors.New("a prune would apply a plan that was made without the lock")
+	case len(p.Kept) == 0:
+		return errors.New("a prune would keep no backup")
+	}
+	for _, id := range p.Deleted {
+		isHeld := slices.ContainsFunc(p.Held, func(h Hold) bool { return h.ID == id })
+		if isHeld || slices.Contains(p.Kept, id) {
+			return fmt.Errorf("a prune would delete backup %s, which it holds or keeps", id)
+		}
+	}
+	for key := range p.unused {
+		if writerOf(key) == "" || p.isUsed(key) {
+			return fmt.Errorf("a prune would delete %s, which is no unused data object", key)
 		}
 	}
 	return nil
