@@ -18,6 +18,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/logmatch"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/support/human"
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
@@ -32,7 +33,7 @@ type baseline struct {
 	id       string
 	same     func(*archive.Topic) *archive.Topic // see archive.Manifest.Index
 	unread   map[archive.Missing]bool            // see archive.Manifest.GapSet
-	diverged bool                                // the cluster is known to have another history ID, so a restore lies between the two
+	diverged bool                                // see hasDiverged
 }
 
 // newBaseline takes the cluster's current history ID, or "".
@@ -42,17 +43,23 @@ func newBaseline(m *archive.Manifest, historyID string) *baseline {
 
 // hasDiverged reports whether a restore is known to lie between a backup and a cluster with the given history ID.
 func hasDiverged(m *archive.Manifest, historyID string) bool {
-	return historyID != "" && m.HistoryID != "" && historyID != m.HistoryID
+	areKnown := historyID != "" && m.HistoryID != ""
+	return areKnown && historyID != m.HistoryID
 }
 
-// hasRead reports whether the backup has read a partition, and thus has reported what that partition had lost until then.
+// hasRead reports whether the backup has read a partition, and thus has reported what that partition had lost until
+// then.
 func (b *baseline) hasRead(t *archive.Topic, index int32) bool {
 	old := b.same(t)
 	if old == nil {
 		return !b.unread[archive.Missing{Code: archive.TopicUnread, Topic: t.Name}]
 	}
 	p := partitionOf(old, index)
-	return p == nil || !b.unread[archive.UnreadFrom(topic.Partition{Topic: old.Name, Partition: index}, p.End)]
+	if p == nil {
+		return true // the partition was added later
+	}
+	id := topic.Partition{Topic: old.Name, Partition: index}
+	return !b.unread[archive.UnreadFrom(id, p.End)]
 }
 
 // lastBackup returns the newest finished backup that this one continues, and that is complete or matches, or nil.
@@ -60,32 +67,39 @@ func (b *baseline) hasRead(t *archive.Topic, index int32) bool {
 func (r *run) lastBackup(ctx context.Context, matches func(*archive.Manifest) bool) (*archive.Manifest, error) {
 	list, err := r.Repository.List(ctx)
 	for _, e := range slices.Backward(list) {
-		isCandidate := e.State == archive.Complete || e.State == archive.Partial && matches != nil
+		mayMatch := e.State == archive.Partial && matches != nil
+		isCandidate := e.State == archive.Complete || mayMatch
 		if !isCandidate || !r.writer.Continues(e) {
 			continue
 		}
 		m, err := r.Repository.Load(ctx, e.ID)
 		if errors.Is(err, archive.ErrNoKey) || archive.IsLost(err) {
+			// An unreadable backup must not stop all later ones.
 			r.addNote(fmt.Sprintf("the cluster was not compared with backup %s: %v", e.ID, err))
 			return nil, nil
 		}
-		if err != nil || e.State == archive.Complete || matches(m) {
+		if err != nil {
 			return m, err
+		}
+		if e.State == archive.Complete || matches(m) {
+			return m, nil
 		}
 	}
 	return nil, err
 }
 
-// findLosses adds a gap for each partition that has lost or replaced records of the previous backup. If that backup could not read
-// a partition, the last complete one counts too, and so does the newest backup of another scope that has the partition. The result
-// does not depend on which objects this backup has reused.
+// findLosses adds a gap for each partition that has lost or replaced records of the previous backup. If that backup
+// could not read a partition, the last complete one counts too, and so does the newest backup of another scope that has
+// the partition. The result does not depend on which objects this backup has reused.
 func (r *run) findLosses(ctx context.Context, historyID string) error {
 	if r.writer.Previous == nil {
 		return nil
 	}
-	previous, complete := newBaseline(r.writer.Previous, historyID), (*baseline)(nil)
+	previous := newBaseline(r.writer.Previous, historyID)
+	wasUnread := func(p *partition) bool { return !previous.hasRead(&r.topics[p.id.Topic].Topic, p.id.Partition) }
 	list := r.partitions(anyPartition)
-	if slices.ContainsFunc(list, func(p *partition) bool { return !previous.hasRead(&r.topics[p.id.Topic].Topic, p.id.Partition) }) {
+	var complete *baseline
+	if slices.ContainsFunc(list, wasUnread) {
 		m, err := r.lastBackup(ctx, nil)
 		if err != nil {
 			return err
@@ -100,32 +114,37 @@ func (r *run) findLosses(ctx context.Context, historyID string) error {
 	}
 	return r.each(ctx, list, func(ctx context.Context, f *fetcher, p *partition) error {
 		t := r.topics[p.id.Topic]
+		// Only the first baseline that shows a loss is held.
 		newest := slices.IndexFunc(baselines, func(b *baseline) bool { return b.same(&t.Topic) != nil })
 		if newest >= 0 && baselines[newest].id != previous.id {
 			if found, err := f.compare(ctx, t, p, baselines[newest]); found || err != nil {
 				return err
 			}
 		}
-		found, err := f.compare(ctx, t, p, previous)
-		if !found && err == nil && complete != nil && !previous.hasRead(&t.Topic, p.id.Partition) {
-			_, err = f.compare(ctx, t, p, complete)
+		if found, err := f.compare(ctx, t, p, previous); found || err != nil {
+			return err
 		}
+		if complete == nil || !wasUnread(p) {
+			return nil
+		}
+		_, err := f.compare(ctx, t, p, complete)
 		return err
 	})
 }
 
-// compare records what a partition has lost since a backup, and reports whether there is anything. The last partition of a topic
-// also stands for any further ones that the backup has.
+// compare records what a partition has lost since a backup, and reports whether there is anything. The last partition
+// of a topic also stands for any further ones that the backup has.
 func (f *fetcher) compare(ctx context.Context, t *topicCopy, p *partition, b *baseline) (found bool, _ error) {
 	old := b.same(&t.Topic)
-	if partitionOf(old, p.id.Partition) == nil {
+	was := partitionOf(old, p.id.Partition)
+	if was == nil {
 		return false, nil
 	}
-	what, err := f.lostSince(ctx, p, old, b.diverged)
+	lostNewest, err := f.lostSince(ctx, p, old, b.diverged)
 	if err != nil {
 		return false, err
 	}
-	missing, err := f.missingOldest(ctx, p, old.Partitions[p.id.Partition])
+	lostOldest, err := f.missingOldest(ctx, p, was)
 	if err != nil {
 		return false, err
 	}
@@ -134,19 +153,21 @@ func (f *fetcher) compare(ctx context.Context, t *topicCopy, p *partition, b *ba
 	add := func(what string) {
 		p.losses = append(p.losses, heldGap(b.id, t.Name, what, "but the cluster no longer does"))
 	}
-	if what != "" {
-		add(what)
+	if lostNewest != "" {
+		add(lostNewest)
 	}
-	if missing != "" {
-		add(missing)
+	if lostOldest != "" {
+		add(lostOldest)
 	}
-	was := old.Partitions[p.id.Partition]
 	for _, lost := range p.lost {
-		if lost[0] < was.End && lost[1] >= was.Start && !b.unread[archive.Corrupt(p.id, lost[0], lost[1])] {
+		overlaps := lost[0] < was.End && lost[1] >= was.Start
+		// A range that was corrupt then is missing in that backup too.
+		if overlaps && !b.unread[archive.Corrupt(p.id, lost[0], lost[1])] {
 			p.intactIn = b.id
 		}
 	}
-	if int(p.id.Partition) == len(t.partitions)-1 && len(old.Partitions) > len(t.partitions) {
+	isLast := int(p.id.Partition) == len(t.partitions)-1
+	if isLast && len(old.Partitions) > len(t.partitions) {
 		add(fmt.Sprintf("partitions %d to %d of topic %s", len(t.partitions), len(old.Partitions)-1, t.Name))
 	}
 	return len(p.losses) > 0, nil
@@ -156,25 +177,45 @@ func (f *fetcher) compare(ctx context.Context, t *topicCopy, p *partition, b *ba
 func heldGap(backup, topic, what, why string) archive.Gap {
 	return archive.Gap{
 		Missing: archive.Missing{Code: archive.LostByCluster, Topic: topic},
-		What:    what, Reason: fmt.Sprintf("backup %s has them, %s", backup, why), HeldBy: backup,
+		What:    what,
+		Reason:  fmt.Sprintf("backup %s has them, %s", backup, why),
+		HeldBy:  backup, // keeps a prune from deleting that backup
 	}
 }
 
-// missingOldest describes the records of an earlier backup that are below the start of the copy although the cluster has not deleted
-// them, or returns "".
+// missingOldest describes the records of an earlier backup that are below the start of the copy although the cluster
+// has not deleted them, or returns "".
 func (f *fetcher) missingOldest(ctx context.Context, p *partition, old *archive.Partition) (string, error) {
 	end := min(p.log.Start, old.End)
 	if len(old.Objects) == 0 || end <= old.Start {
 		return "", nil
 	}
 	first, err := f.deletedBelow(ctx, p, end)
-	if first = max(first, old.Start); err != nil || first == end {
+	if err != nil {
 		return "", err
+	}
+	first = max(first, old.Start)
+	if first == end {
+		return "", nil // retention or DeleteRecords explains all of them
+	}
+	if invariant.Enabled() {
+		invariant.Assert(p.checkMissingOldest(old, first, end))
 	}
 	return corruptOffsets(p.id, [2]int64{first, end - 1}), nil
 }
 
-// lostSince describes the records of an earlier backup that a partition has lost, or returns "". The partition must have been copied.
+// checkMissingOldest checks that the offsets [first, end) exist in an earlier backup, and lie before those of the copy.
+func (p *partition) checkMissingOldest(old *archive.Partition, first, end int64) error {
+	inBackup := old.Start <= first && first < end && end <= old.End
+	if !inBackup || end > p.log.Start {
+		return fmt.Errorf("%v: [%d, %d) would be lost, but the backup has [%d, %d) and the copy starts at %d",
+			p.id, first, end, old.Start, old.End, p.log.Start)
+	}
+	return nil
+}
+
+// lostSince describes the records of an earlier backup that a partition has lost, or returns "". The partition must
+// have been copied.
 func (f *fetcher) lostSince(ctx context.Context, p *partition, from *archive.Topic, diverged bool) (string, error) {
 	old := from.Partitions[p.id.Partition]
 	var last *archive.Object // unless the copy has verified it
@@ -194,22 +235,34 @@ func (f *fetcher) lostSince(ctx context.Context, p *partition, from *archive.Top
 		return "", err
 	case logmatch.Relate(old.End, v) == logmatch.Short:
 		return fmt.Sprintf("offsets %d to %d of %v", v.End, old.End-1, p.id), nil
-	case last == nil || logmatch.Relate(last.Last+1, v) != logmatch.Undecided:
+	case last == nil:
 		return "", nil
+	case logmatch.Relate(last.Last+1, v) != logmatch.Undecided:
+		return "", nil // the offsets alone decide, as when retention has deleted the last batch
 	}
+	// The log is long enough, but it may have been truncated and have grown again.
 	v.Batch, err = f.compareLast(ctx, p, old, v, p.compacted || from.Compacted())
-	if v.Batch == logmatch.Unknown && err == nil {
-		v.EpochEnd, err = f.epochEnd(ctx, p, old, diverged)
-	}
-	if err != nil || !logmatch.Relate(min(old.End, last.Last+1), v).IsLoss() {
+	if err != nil {
 		return "", err
+	}
+	if v.Batch == logmatch.Unknown { // leader epochs still tell, if compaction or corruption has removed the batch
+		if v.EpochEnd, err = f.epochEnd(ctx, p, old, diverged); err != nil {
+			return "", err
+		}
+	}
+	if !logmatch.Relate(min(old.End, last.Last+1), v).IsLoss() {
+		return "", nil
 	}
 	return fmt.Sprintf("the former records of %v before offset %d", p.id, old.End), nil
 }
 
-// compareLast compares the last batches of an earlier backup with the log. It reads that backup only if its digest does not match.
-func (f *fetcher) compareLast(ctx context.Context, p *partition, old *archive.Partition, v logmatch.View, compacted bool) (logmatch.Likeness, error) {
-	last, intact := old.Objects[len(old.Objects)-1], false
+// compareLast compares the last batches of an earlier backup with the log. It reads that backup only if its digest does
+// not match.
+func (f *fetcher) compareLast(
+	ctx context.Context, p *partition, old *archive.Partition, v logmatch.View, compacted bool,
+) (logmatch.Likeness, error) {
+	last := old.Objects[len(old.Objects)-1]
+	intact := false // the log has a batch at that offset, and compaction does not explain its other digest
 	for b, err := range f.readable(ctx, p, last.Last, last.Last, v.End) {
 		if err != nil || archive.Digest(b) == last.LastBatch {
 			return logmatch.Same, err
@@ -226,28 +279,30 @@ func (f *fetcher) compareLast(ctx context.Context, p *partition, old *archive.Pa
 	case len(tail) == 0:
 		return logmatch.Unknown, err
 	}
-	likeness, err := tail.Compare(f.readable(ctx, p, max(tail[0].BaseOffset(), v.Start), last.Last, v.End), compacted)
+	first := max(tail[0].BaseOffset(), v.Start)
+	likeness, err := tail.Compare(f.readable(ctx, p, first, last.Last, v.End), compacted)
 	if likeness == logmatch.Different {
 		return likeness, err
 	}
 	return logmatch.Unknown, err // the tail can end before the batch of the digest
 }
 
-// readable yields the batches for the offsets first to last of a log that ends at end. It leaves out offsets that are corrupt or have
-// expired meanwhile, and continues with the last one.
+// readable yields the batches for the offsets first to last of a log that ends at end. It leaves out offsets that are
+// corrupt or have expired meanwhile, and continues with the last one.
 func (f *fetcher) readable(ctx context.Context, p *partition, first, last, end int64) iter.Seq2[record.Batch, error] {
 	return func(yield func(record.Batch, error) bool) {
 		size := fetchSize
 		if first == last {
-			size = 1
+			size = 1 // a fetch returns its first batch whatever the size
 		}
 		for at := first; at <= last; {
 			set, err := f.fetch(ctx, p, at, end, size)
-			if err != nil && !errors.Is(err, commitlog.ErrOffsetOutOfRange) && !isCorruption(err) {
+			isUnreadable := errors.Is(err, commitlog.ErrOffsetOutOfRange) || isCorruption(err)
+			if err != nil && !isUnreadable {
 				yield(nil, err)
 				return
 			}
-			at = max(at+1, last)
+			at = max(at+1, last) // unless the fetch has returned a batch
 			for b := range record.Batches(set) {
 				at = b.NextOffset()
 				if !yield(b, nil) || at > last {
@@ -264,8 +319,8 @@ func (f *fetcher) epochEnd(ctx context.Context, p *partition, old *archive.Parti
 	if last.LastEpoch < 0 {
 		return -1, nil
 	}
-	// Two restored clusters can use the same leader epochs. If the batch has an epoch that both began to use only after their
-	// restores, the earlier cluster wrote it, and this one cannot have inherited it.
+	// Two restored clusters can use the same leader epochs. If the batch has an epoch that both began to use only after
+	// their restores, the earlier cluster wrote it, and this one cannot have inherited it.
 	sinceRestore := func(current int32) bool { return last.LastEpoch > metadata.EpochBeforeJump(current) }
 	if diverged && sinceRestore(old.LeaderEpoch) && sinceRestore(p.epoch) {
 		return 0, nil
@@ -278,48 +333,57 @@ func (f *fetcher) epochEnd(ctx context.Context, p *partition, old *archive.Parti
 	return found.End, err
 }
 
-// addVanished names the topics that the previous backup has and m lacks. After a restore, they count as lost instead of deleted.
+// addVanished names the topics that the previous backup has and m lacks. After a restore, they count as lost instead of
+// deleted.
 func (r *run) addVanished(m *archive.Manifest) {
-	previous, same := r.writer.Previous, m.Index()
+	previous := r.writer.Previous
 	if previous == nil {
 		return
 	}
+	same := m.Index()
 	var gone []string
 	for _, old := range previous.Topics {
-		reported := m.Topic(old.Name) == nil && slices.ContainsFunc(m.Gaps, func(g archive.Gap) bool { return g.Topic == old.Name })
+		// A topic that this backup could not read has its own gap, and is not known to be deleted.
+		isOwnGap := func(g archive.Gap) bool { return g.Topic == old.Name }
+		reported := m.Topic(old.Name) == nil && slices.ContainsFunc(m.Gaps, isOwnGap)
 		if r.selects(old.Name) && same(old) == nil && !reported {
 			gone = append(gone, old.Name)
 		}
 	}
-	names := strings.Join(gone[:min(len(gone), namesMax)], ", ")
-	switch {
-	case len(gone) == 0:
-	case hasDiverged(previous, m.HistoryID):
-		m.Gaps = append(m.Gaps, heldGap(previous.ID, "", fmt.Sprintf("%s, such as %s", human.Count(len(gone), "topic"), names),
-			"but the cluster has been restored since and lacks them"))
-	default:
-		m.Notes = append(m.Notes, fmt.Sprintf(archive.DeletedSince+"%s that were deleted since: %d, such as %s",
-			previous.ID, len(gone), names))
+	if len(gone) == 0 {
+		return
 	}
+	names := strings.Join(gone[:min(len(gone), namesMax)], ", ")
+	if hasDiverged(previous, m.HistoryID) {
+		what := fmt.Sprintf("%s, such as %s", human.Count(len(gone), "topic"), names)
+		why := "but the cluster has been restored since and lacks them"
+		m.Gaps = append(m.Gaps, heldGap(previous.ID, "", what, why))
+		return
+	}
+	m.Notes = append(m.Notes, fmt.Sprintf(archive.DeletedSince+"%s that were deleted since: %d, such as %s",
+		previous.ID, len(gone), names))
 }
 
 // addSurprises names changes since the previous backup that are more often mistakes than intended.
 func (r *run) addSurprises(m *archive.Manifest) {
 	previous := r.previous()
-	if len(previous.ACLs) > 0 && len(m.ACLs) == 0 && !r.SkipACLs {
-		m.Notes = append(m.Notes, fmt.Sprintf(archive.NoACLs+", but backup %s has %d", previous.ID, len(previous.ACLs)))
+	lostAllACLs := len(previous.ACLs) > 0 && len(m.ACLs) == 0
+	if lostAllACLs && !r.SkipACLs {
+		note := fmt.Sprintf(archive.NoACLs+", but backup %s has %d", previous.ID, len(previous.ACLs))
+		m.Notes = append(m.Notes, note)
 	}
 }
 
-// findRestoring returns, for each topic that gregor backup restore --topics has not completed, the reason why it lacks records.
-// It adds a note if it cannot tell.
+// findRestoring returns, for each topic that gregor backup restore --topics has not completed, the reason why it lacks
+// records. It adds a note if it cannot tell.
 func (r *run) findRestoring(ctx context.Context, names []string) map[string]error {
 	if len(names) == 0 {
 		return nil
 	}
 	request := func(action mirroring.Action) (resp *mirroring.Response, _ error) {
 		err := r.retry(ctx, func() (err error) {
-			if resp, err = r.Cluster.Mirrors(ctx, mirroring.Request{Action: action}); resp != nil && resp.Error != "" {
+			resp, err = r.Cluster.Mirrors(ctx, mirroring.Request{Action: action})
+			if resp != nil && resp.Error != "" {
 				return errors.New(resp.Error)
 			}
 			return err
@@ -339,7 +403,8 @@ func (r *run) findRestoring(ctx context.Context, names []string) map[string]erro
 	for _, m := range listed.Mirrors {
 		for _, name := range names {
 			if readOnly.Copies[name] == m.Name && m.Definition.Backup != "" {
-				reasons[name] = fmt.Errorf("its restore from backup %.100q is not complete; see gregor mirror describe %s", m.Definition.Backup, m.Name)
+				reasons[name] = fmt.Errorf("its restore from backup %.100q is not complete; "+
+					"see gregor mirror describe %s", m.Definition.Backup, m.Name)
 			}
 		}
 	}
@@ -352,7 +417,8 @@ func (r *run) addOmissions(m *archive.Manifest) {
 		m.Notes = append(m.Notes, archive.NoSchemas)
 	}
 	if slices.ContainsFunc(m.Groups, func(g archive.Group) bool { return g.Share }) {
-		m.Notes = append(m.Notes, "the backup has no group configs, such as share.isolation.level; set them again before the share groups of a restored cluster start")
+		m.Notes = append(m.Notes, "the backup has no group configs, such as share.isolation.level; "+
+			"set them again before the share groups of a restored cluster start")
 	}
 }
 
@@ -370,15 +436,21 @@ func (r *run) addRescueProblems(ctx context.Context, m *archive.Manifest) {
 
 // addProblems adds the problems of a read-only broker as gaps or notes.
 func (r *run) addProblems(m *archive.Manifest, list []problem.Problem) {
+	addGap := func(missing archive.Missing, what string, p problem.Problem) {
+		m.Gaps = append(m.Gaps, archive.Gap{Missing: missing, What: what, Reason: p.Cause})
+	}
 	lacksGroups := false
 	for _, p := range list {
 		addMissingOffsets(m, p.Gaps)
+		costsGroups := len(p.GroupLosses) > 0 && !r.SkipGroups
 		switch {
-		case len(p.GroupLosses) > 0 && !r.SkipGroups && !lacksGroups:
-			m.Gaps, lacksGroups = append(m.Gaps, archive.Gap{Missing: archive.Missing{Code: archive.GroupsUnread}, What: "some groups", Reason: p.Cause}), true
-		case p.Kind == problem.TieredStorage && p.Severity != problem.Notice:
-			m.Gaps = append(m.Gaps, archive.Gap{Missing: archive.Missing{Code: archive.Incomplete}, What: "records in tiered storage", Reason: p.Cause})
-		case p.Severity != problem.Notice && len(p.Gaps) == 0:
+		case costsGroups && !lacksGroups:
+			addGap(archive.Missing{Code: archive.GroupsUnread}, "some groups", p)
+			lacksGroups = true
+		case p.Severity == problem.Notice:
+		case p.Kind == problem.TieredStorage:
+			addGap(archive.Missing{Code: archive.Incomplete}, "records in tiered storage", p)
+		case len(p.Gaps) == 0: // otherwise addMissingOffsets has reported what concerns this backup
 			m.Notes = append(m.Notes, "the read-only broker reports: "+p.Cause)
 		}
 	}
@@ -394,7 +466,8 @@ func addMissingOffsets(m *archive.Manifest, gaps []problem.Gap) {
 		m.Gaps = append(m.Gaps, archive.Gap{
 			Missing: archive.Corrupt(id, g.First, g.Last),
 			What:    corruptOffsets(id, [2]int64{g.First, g.Last}),
-			Reason:  "they are missing in the directories of the read-only broker; transactions that overlap them may be incomplete",
+			Reason: "they are missing in the directories of the read-only broker; " +
+				"transactions that overlap them may be incomplete",
 		})
 	}
 }
