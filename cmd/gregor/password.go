@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -91,9 +92,18 @@ func readPassword(ctx context.Context, path string, prompts ...string) (password
 const passwordSizeMax = 64 << 10
 
 func firstLine(in *os.File) (string, error) {
-	lines := textfile.NewScanner(in, passwordSizeMax)
+	lines := bufio.NewScanner(textfile.NewReader(in))
+	lines.Buffer(nil, passwordSizeMax+len("\n"))
+	lines.Split(textfile.SplitLines())
 	lines.Scan()
-	return lines.Text(), lines.Err()
+	line, err := textfile.Decode(lines.Bytes())
+	if errors.Is(lines.Err(), bufio.ErrTooLong) {
+		return "", fmt.Errorf("%s: the password is longer than %d bytes", in.Name(), passwordSizeMax)
+	}
+	if err := cmp.Or(lines.Err(), err); err != nil {
+		return "", fmt.Errorf("read the password from %s: %w", in.Name(), err)
+	}
+	return string(line), nil
 }
 
 func promptFor(in *os.File, prompts []string) (password string, _ error) {

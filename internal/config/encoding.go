@@ -19,12 +19,16 @@ func (s *setting) readDifferently() bool {
 	return trim(s.value) != trim(s.undecoded) && strings.ContainsFunc(s.value, func(c rune) bool { return c > unicode.MaxASCII })
 }
 
-// resolveEncoding chooses between the two readings of a value in UTF-8. The author's reading is used, unless existing
-// state depends on the other: a path that Kafka or an earlier release has used, or the key of the delegation tokens.
+func (s *setting) isTokenKey() bool {
+	return s.name == oldTokenKey || s.name == "delegation.token.secret.key"
+}
+
+// resolveEncoding keeps the ISO-8859-1 reading of a value in UTF-8 only where stored data depends on it: a log directory
+// that Kafka or an earlier release has created, and the key of the delegation tokens.
 func (r *Report) resolveEncoding(s *setting, in Input) {
 	k, known := Lookup(ScopeBroker, s.name)
 	switch {
-	case s.name == oldTokenKey || s.name == "delegation.token.secret.key":
+	case s.isTokenKey():
 		if s.readDifferently() {
 			r.add(s.problem(SeverityInfo, fmt.Errorf("%s has characters outside ASCII; each byte is read as one character, as in Kafka, so that existing tokens stay valid", s.name)))
 		}
@@ -35,8 +39,6 @@ func (r *Report) resolveEncoding(s *setting, in Input) {
 	case !s.readDifferently():
 	case pathKindOf(s.name) == dirPaths:
 		r.resolvePaths(s, in.FS)
-	case pathKindOf(s.name) == filePath:
-		r.resolvePaths(s, vfs.OS)
 	case k.Sensitive(): // a Java client or a Kafka broker with the same file sends another password
 		r.add(s.problem(SeverityWarning, errors.New(s.name+notASCII)))
 	default:

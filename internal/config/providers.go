@@ -56,6 +56,9 @@ func (r *Report) resolve(s *setting, m []string, providers map[string]provider) 
 		return readings{m[0], m[0]}
 	}
 	found, err := p(m[2], m[3])
+	if _, notText := errors.AsType[*textfile.LineError](err); notText && s.isTokenKey() {
+		err = nil // the key is used as bytes, and stored tokens depend on them
+	}
 	if err != nil {
 		s.invalid = true
 		r.add(s.problem(SeverityError, fmt.Errorf("%s: %s: %w", s.name, m[0], err)))
@@ -138,17 +141,20 @@ func (a allowedPaths) property(path, key string) (readings, error) {
 	return readings{}, errors.New("not a properties file with that key")
 }
 
-// file returns the contents of one file in a directory. A secret that is not text is returned unchanged.
+// file returns the contents of one file in a directory. If they are not text, it returns them with a *textfile.LineError.
 func (a allowedPaths) file(dir, name string) (readings, error) {
 	if dir == "" || name != filepath.Base(name) {
 		return readings{}, errors.New("want a directory and the name of a file in it")
 	}
 	data, err := a.read(filepath.Join(dir, name))
-	decoded, notText := textfile.Decode(data)
-	if notText != nil {
-		decoded = data
+	if err != nil {
+		return readings{}, err
 	}
-	return readings{string(decoded), string(data)}, err
+	text, err := textfile.Decode(data)
+	if err != nil {
+		text = data
+	}
+	return readings{string(text), string(data)}, err
 }
 
 func (a allowedPaths) read(path string) ([]byte, error) {

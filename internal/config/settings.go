@@ -118,7 +118,7 @@ func (r *Report) read(in Input) bool {
 
 // readFile appends the settings of a properties file. It returns false if the rest of the file cannot be trusted to be settings.
 func (r *Report) readFile(data []byte, source string) bool {
-	decoded, err := textfile.Decode(data)
+	decoded, err := textfile.DecodeProperties(data)
 	if err != nil {
 		p := Problem{Severity: SeverityError, Source: source, Err: err}
 		if at, ok := errors.AsType[*textfile.LineError](err); ok {

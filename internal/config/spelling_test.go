@@ -21,7 +21,7 @@ func savedForms(text string) []string {
 	for _, c := range text {
 		latin1 = append(latin1, byte(c))
 	}
-	return []string{text, "\ufeff" + text, strings.ReplaceAll(text, "\n", "\r"), string(little), string(little[2:]), string(big), string(latin1)}
+	return []string{text, "\ufeff" + text, strings.ReplaceAll(text, "\n", "\r"), string(little), string(big), string(latin1)}
 }
 
 // loadWithDirs loads text on a file system that has the given log directories.
@@ -57,9 +57,23 @@ func TestProvidersReadEverySavedForm(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, "f"), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		b := mustParse(t, threeProviders+"ssl.key.password=${file:"+dir+"/f:a} ${dir:"+dir+":f}")
-		if got := b.String("ssl.key.password"); got != "pä a=pä" {
+		if got := mustParse(t, threeProviders+"ssl.key.password=${file:"+dir+"/f:a}").String("ssl.key.password"); got != "pä" {
 			t.Errorf("%q: got %q", text, got)
+		}
+		whole := "${dir:" + dir + ":f}"
+		b, r := loadWithDirs(t, threeProviders+"ssl.key.password="+whole)
+		if text != "a=p\xe4\n" {
+			if got := b.String("ssl.key.password"); got != "a=pä" || r.Err() != nil {
+				t.Errorf("%q as a whole: got %q, %v", text, got, r.Err())
+			}
+			continue
+		}
+		// Only a properties file may be in Latin-1, but the token key may be any bytes.
+		if !strings.Contains(fmt.Sprint(r.Err()), whole+": line 1: the text is not in UTF-8") {
+			t.Errorf("Latin-1 as a whole: %v", r.Err())
+		}
+		if got := mustParse(t, threeProviders+"delegation.token.secret.key="+whole).TokenKey(); got != "a=p\xe4" {
+			t.Errorf("token key: got %q", got)
 		}
 	}
 }
@@ -120,6 +134,7 @@ func TestAmbiguousValues(t *testing.T) {
 	f("\ufefflog.dirs=mine", SeverityWarning, "./gregor-data has", "gregor-data")
 	f("\ufefflog.dirs=mine", "", "", "gregor-data", "mine")
 	f("\x00\x00", SeverityError, "binary")
+	f("a\x00=\x00", SeverityError, "UTF-16 without a byte order mark")
 }
 
 func TestAmbiguousClientValues(t *testing.T) {

@@ -54,7 +54,7 @@ func WrittenSettings(o gregor.Options) map[string]string {
 		add(o.Process.Defaults)
 	}
 	if info, err := os.Stat(o.ConfigFile); err == nil && info.Mode().IsRegular() {
-		text, _ := textfile.ReadFile(o.ConfigFile)
+		text, _ := textfile.ReadProperties(o.ConfigFile)
 		for e, err := range properties.ParseText(string(text)) {
 			if err == nil {
 				settings[e.Key] = strings.TrimSpace(e.Value)

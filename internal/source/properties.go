@@ -111,9 +111,13 @@ func (o *Options) readReference(r mirroring.Reference) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	text, err := textfile.Decode(data)
+	decode := textfile.DecodeProperties
+	if r.Directory {
+		decode = textfile.Decode
+	}
+	text, err := decode(data)
 	if err != nil {
-		return "", fmt.Errorf("%q is not a text file", path)
+		return "", fmt.Errorf("%q is not a text file in UTF-8", path)
 	}
 	if r.Directory {
 		return strings.TrimSpace(string(text)), nil

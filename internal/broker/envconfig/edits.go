@@ -19,7 +19,7 @@ func OmitsSecrets(name string) bool {
 	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() {
 		return false
 	}
-	text, _ := textfile.ReadFile(name) // the startup reports the error
+	text, _ := textfile.ReadProperties(name) // the startup reports the error
 	return strings.Contains(string(text), OmittedSecret)
 }
 
@@ -31,7 +31,7 @@ func (t *translation) applyEdits() {
 	}
 	data, err := t.readFile(confluentConfigFile)
 	if err == nil {
-		data, err = textfile.Decode(data)
+		data, err = textfile.DecodeProperties(data)
 	}
 	if err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {

@@ -49,10 +49,14 @@ func (t *translation) readFile(name string) ([]byte, error) {
 // readSecret returns the text of a file without its last line ends.
 func (t *translation) readSecret(name string) (string, error) {
 	data, err := t.readFile(name)
-	if err == nil {
-		data, err = textfile.Decode(data)
+	if err != nil {
+		return "", err
 	}
-	return strings.TrimRight(string(data), "\r\n"), err
+	text, err := textfile.Decode(data)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", name, err)
+	}
+	return strings.TrimRight(string(text), "\r\n"), nil
 }
 
 // mountedDir returns the directory whose files Bitnami's image copies to its configuration directory.
@@ -71,7 +75,7 @@ func (t *translation) readConfigFile(in config.Input) (data []byte, err error) {
 	default:
 		data, err = t.readMountedFile()
 	}
-	text, _ := textfile.Decode(data) // package config reports the errors
+	text, _ := textfile.DecodeProperties(data) // package config reports the errors
 	t.file = map[string]string{}
 	for e, err := range properties.ParseText(string(text)) {
 		if err == nil {

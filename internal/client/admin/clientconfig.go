@@ -95,7 +95,7 @@ func (b Brokers) readSettings() (config.Channel, error) {
 	case len(overrides) == 0:
 		text, err = textfile.ReadFileBytes(b.ConfigFile)
 	default:
-		text, err = textfile.ReadFile(b.ConfigFile) // as UTF-8, like the lines below
+		text, err = textfile.ReadProperties(b.ConfigFile) // as UTF-8, like the lines below
 	}
 	if err != nil {
 		return config.Channel{}, err

@@ -32,7 +32,7 @@ func ReadMirrorSource(file string) (*MirrorSource, error) {
 	if err != nil {
 		return nil, err
 	}
-	data, err := textfile.ReadFile(path)
+	data, err := textfile.ReadProperties(path)
 	if err != nil {
 		return nil, err
 	}

@@ -65,7 +65,7 @@ func (f *schemaFiles) addFile(path string) error {
 		if err != nil {
 			return err
 		}
-		text, _ := textfile.Decode(data)
+		text, _ := textfile.DecodeASCII(data) // loading the schema reports another encoding
 		if _, err := parseDescriptorSet(data); err == nil {
 			list = &f.descriptorSets
 		} else if startsLikeAvro(string(text)) {

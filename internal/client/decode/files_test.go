@@ -25,7 +25,6 @@ func TestSchemaFilesAsEditorsSaveThem(t *testing.T) {
 	for name, save := range map[string]func(string) string{
 		"BOM and CRLF": func(s string) string { return "\ufeff" + strings.ReplaceAll(s, "\n", "\r\n") },
 		"CR":           func(s string) string { return strings.ReplaceAll(s, "\n", "\r") },
-		"Latin-1":      func(s string) string { return strings.ReplaceAll(s, "ë", "\xeb") },
 		"UTF-16": func(s string) string {
 			data, _ := binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune("\ufeff"+s)))
 			return string(data)
@@ -40,6 +39,13 @@ func TestSchemaFilesAsEditorsSaveThem(t *testing.T) {
 			wantJSON(t, decodeAs(t, c, "avro:shop.Order", avroOrder()), avroOrderJSON)
 			wantJSON(t, decodeAs(t, c, "protobuf:shop.v1.Order", protoOrder()), protoOrderJSON)
 		})
+	}
+}
+
+func TestSchemaFileInLatin1IsRejected(t *testing.T) {
+	path := filepath.Join(writeFiles(t, "e.avsc", `{"type":"enum","name":"E","doc":"`+"\xeb"+`","symbols":["A"]}`), "e.avsc")
+	if _, err := loadAvroFiles([]string{path}); err == nil || !strings.HasPrefix(err.Error(), path+": line 1: the text is not in UTF-8") {
+		t.Errorf("got %v", err)
 	}
 }
 

@@ -19,7 +19,7 @@ func (s source) parsePEM() (st store, _ error) {
 	if isBinaryStore(data) {
 		return st, errors.New("the file is binary, not PEM: for a Java store, set its type to PKCS12 or JKS; convert a DER certificate with openssl x509 -inform DER")
 	}
-	text, err := textfile.Decode([]byte(data))
+	text, err := textfile.DecodeASCII([]byte(data))
 	if err != nil {
 		return st, err
 	}

@@ -62,6 +62,7 @@ var storageLibraries = []string{
 	"github.com/klauspost/compress",
 	"github.com/pierrec/lz4/v4",
 	"golang.org/x/sys",
+	"golang.org/x/text",
 }
 
 // importers lists the libraries that only certain folders may import.
@@ -71,6 +72,7 @@ var importers = map[string][]string{
 	"github.com/hashicorp/raft":         {"internal/quorum"},
 	"github.com/hanwen/go-fuse/v2/fuse": {"bench"},
 	"github.com/spf13/cobra":            {"cmd"},
+	"golang.org/x/text":                 {"internal/support/textfile"},
 	"github.com/minio/minio-go/v7":      {s3Client},
 	"github.com/Azure/azure-sdk-for-go": {azureClient},
 }
@@ -127,7 +129,7 @@ func TestCheck(t *testing.T) {
 	f("internal/storage/segment", module+"/internal/util", "internal/util is missing from the order in arch_test.go")
 	f("internal/broker", module, ". is not below internal/broker")
 	f("internal/metadata", module+"/internal/storage/record", "internal/metadata imports only [internal/support/uuid internal/support/topic]")
-	f("internal/storage/segment", "github.com/klauspost/compressor", "a storage package imports only [github.com/golang/snappy github.com/klauspost/compress github.com/pierrec/lz4/v4 golang.org/x/sys]")
+	f("internal/storage/segment", "github.com/klauspost/compressor", "a storage package imports only [github.com/golang/snappy github.com/klauspost/compress github.com/pierrec/lz4/v4 golang.org/x/sys golang.org/x/text]")
 	f("internal/controller", "github.com/twmb/franz-go/pkg/kmsg/x", "only packages of "+join(speaksKafka)+" import github.com/twmb/franz-go/pkg/kmsg")
 }
 

@@ -58,7 +58,7 @@ func load(dir, name string) (*Profile, error) {
 	if err != nil {
 		return nil, err
 	}
-	data, err := textfile.ReadFile(path)
+	data, err := textfile.ReadProperties(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("profile %q does not exist; \"gregor profiles list\" shows those that do", name)
 	} else if err != nil {

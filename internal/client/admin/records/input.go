@@ -108,7 +108,7 @@ func (p *Parser) read(in io.Reader, path string, yield func(*kgo.Record, error) 
 			return true
 		}
 		if err == nil && at.number == 1 && p.readsTextLines() {
-			err = p.checkFirstLine(part)
+			p.checkFirstLine(part)
 		}
 		var r *kgo.Record
 		if err == nil {
@@ -156,10 +156,8 @@ func (p *Parser) locate(err error, name string, at place) error {
 }
 
 // checkFirstLine looks for signs that the user wanted another input form.
-func (p *Parser) checkFirstLine(line []byte) error {
+func (p *Parser) checkFirstLine(line []byte) {
 	switch {
-	case bytes.HasPrefix(line, []byte("\xff\xfe")) || bytes.HasPrefix(line, []byte("\xfe\xff")):
-		return errors.New(`it starts with the byte order mark of UTF-16, but may be binary: save it as UTF-8, or send its bytes with --delimiter '\n'`)
 	case p.Notify == nil:
 	case bytes.HasPrefix(line, []byte(`{"topic":`)) && bytes.Contains(line, []byte(`"timestampType":`)):
 		p.Notify("the input looks like JSON records of gregor consume, but each line is sent as a value; to restore the records, add --json")
@@ -168,7 +166,6 @@ func (p *Parser) checkFirstLine(line []byte) error {
 	case csvDownloadAdvice(line) != "":
 		p.Notify(csvDownloadAdvice(line))
 	}
-	return nil
 }
 
 // A place says where a part is in the input. Both fields count from 1.
@@ -197,6 +194,9 @@ func (p *Parser) split(in io.Reader) (partReader, *splitter) {
 	s, number := newSplitter(in, cmp.Or(p.Delimiter, "\n")), 0
 	return func() ([]byte, place, error) {
 		part, err := s.next()
+		if errors.Is(err, textfile.ErrNotUTF16) {
+			err = fmt.Errorf(`%w, or send its bytes with --delimiter '\n'`, err)
+		}
 		if p.Delimiter == "" && len(part) > 0 && part[len(part)-1] == '\r' {
 			part = part[:len(part)-1]
 		}

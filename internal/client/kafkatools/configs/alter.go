@@ -71,7 +71,7 @@ func (o *options) readChange() (ch change, err error) {
 }
 
 func readSettings(path string) (map[string]string, error) {
-	text, err := textfile.ReadFile(path)
+	text, err := textfile.ReadProperties(path)
 	if err != nil {
 		return nil, err
 	}

@@ -38,7 +38,7 @@ func readSettings(file string, given bool) (*settings, error) {
 	if !given {
 		return s, nil
 	}
-	text, err := textfile.ReadFile(file)
+	text, err := textfile.ReadProperties(file)
 	if err != nil {
 		return nil, err
 	}

@@ -33,7 +33,7 @@ func (t Target) Config() (config.Channel, error) {
 	var text []byte
 	if t.ConfigFile != "" {
 		var err error
-		if text, err = textfile.ReadFile(t.ConfigFile); err != nil {
+		if text, err = textfile.ReadProperties(t.ConfigFile); err != nil {
 			return config.Channel{}, err
 		}
 	}

@@ -22,8 +22,11 @@ func TestParseFile(t *testing.T) {
 	for _, r := range sample {
 		wide, latin1 = append(wide, byte(r), 0), append(latin1, byte(r))
 	}
+	if _, err := ParseFile("f", latin1); err == nil || !strings.Contains(err.Error(), "not in UTF-8") {
+		t.Errorf("Latin-1: %v", err)
+	}
 	for _, text := range []string{
-		sample, "\ufeff" + sample, string(wide), string(latin1), strings.ReplaceAll(sample, "\n", "\r\n"), strings.ReplaceAll(sample, "\n", "\r"),
+		sample, "\ufeff" + sample, string(wide), strings.ReplaceAll(sample, "\n", "\r\n"), strings.ReplaceAll(sample, "\n", "\r"),
 		strings.ReplaceAll(sample, " ", "\u00a0"), strings.ReplaceAll(sample, "};", "}"), strings.Replace(sample, "//", "#", 1),
 	} {
 		f, err := ParseFile("f", []byte(text))

@@ -28,7 +28,7 @@ func (o Options) readConf() (krb5Conf, error) {
 		return c, nil
 	}
 	if err == nil {
-		data, err = textfile.Decode(data)
+		data, err = textfile.DecodeASCII(data)
 	}
 	if err != nil {
 		return c, fmt.Errorf("reading the Kerberos configuration %s: %w", c.path, err)

@@ -205,7 +205,7 @@ func serviceError(what string, value credentials.Value, err error) error {
 func (p *provider) fromFile() (obtained, error) {
 	data, err := p.readFile(p.config.CredentialsFile)
 	if err == nil {
-		data, err = textfile.Decode(data)
+		data, err = textfile.DecodeProperties(data)
 	}
 	if err != nil {
 		return obtained{}, &credentialsError{text: "read the credentials file: " + err.Error()}

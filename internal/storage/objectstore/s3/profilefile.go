@@ -23,7 +23,7 @@ func readProfiles() profiles {
 			path = filepath.Join(home, ".aws", name)
 		}
 		data, _ := os.ReadFile(path)
-		text, err := textfile.Decode(data)
+		text, err := textfile.DecodeASCII(data)
 		if err != nil {
 			return string(data) // a stray byte must not hide a role
 		}
