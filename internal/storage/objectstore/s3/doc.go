@@ -8,6 +8,7 @@
 //   - Every upload carries Content-MD5, and no newer checksum header, which some stores reject (put.go).
 //
 // It also chooses AWS's host names (endpoint.go), and resolves the roles and processes of profiles (profile.go).
+// aws-sdk-go-v2/config could do the latter, but would add at least 2.7 MB to the stripped binary.
 //
 // Without a configured region, gregor starts with the endpoint's or with us-east-1, and moves to the one that the store
 // names.
