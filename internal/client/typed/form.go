@@ -2,11 +2,9 @@ package typed
 
 import (
 	"encoding/base64"
-	"fmt"
 	"math"
 	"slices"
 	"strconv"
-	"unicode/utf8"
 
 	"github.com/gregor-kafka/gregor/internal/support/human"
 )
@@ -122,33 +120,8 @@ func (v Value) appendUnquoted(dst []byte) (_ []byte, quoted bool) {
 
 // appendString appends valid UTF-8 in quotes. It escapes only what JSON requires and what could control a terminal.
 func appendString(dst, text []byte, form Form) []byte {
-	dst = append(dst, '"')
-	copied := 0
-	for i := 0; i < len(text) && form != Unescaped; {
-		if c := text[i]; ' ' <= c && c <= '~' && c != '"' && c != '\\' {
-			i++
-			continue
-		}
-		r, size := utf8.DecodeRune(text[i:])
-		if r < utf8.RuneSelf || human.Unsafe(r) {
-			dst, copied = appendEscape(append(dst, text[copied:i]...), r), i+size
-		}
-		i += size
+	if form == Unescaped {
+		return append(append(append(dst, '"'), text...), '"')
 	}
-	return append(append(dst, text[copied:]...), '"')
-}
-
-// The characters that JSON has short escape sequences for, and the letters of those sequences.
-const (
-	escapedCharacters = "\"\\/\b\f\n\r\t"
-	escapeLetters     = `"\/bfnrt`
-)
-
-func appendEscape(dst []byte, r rune) []byte {
-	for i, c := range escapedCharacters {
-		if c == r {
-			return append(dst, '\\', escapeLetters[i])
-		}
-	}
-	return fmt.Appendf(dst, `\u%04x`, r)
+	return human.AppendJSONString(dst, text)
 }

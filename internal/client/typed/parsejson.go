@@ -11,6 +11,9 @@ import (
 
 // ParseJSON discards the previous value, and parses data as JSON (RFC 8259). Numbers keep their digits. The caller must
 // have checked that data is valid UTF-8.
+//
+// The parser is our own because searches spend their time here: on encoding/json/jsontext, BenchmarkJSON of package
+// decode takes twice the CPU time.
 func (b *Builder) ParseJSON(data []byte) (Value, error) {
 	b.Start(len(data))
 	limit := b.limit
@@ -25,6 +28,12 @@ func (b *Builder) ParseJSON(data []byte) (Value, error) {
 	}
 	return b.Result()
 }
+
+// The characters that JSON has short escape sequences for, and the letters of those sequences.
+const (
+	escapedCharacters = "\"\\/\b\f\n\r\t"
+	escapeLetters     = `"\/bfnrt`
+)
 
 // A syntaxError is formatted only on demand, because the format "auto" tries to parse all text as JSON.
 type syntaxError struct {

@@ -5,6 +5,8 @@ import (
 	"math"
 	"strconv"
 	"unicode/utf8"
+
+	"github.com/gregor-kafka/gregor/internal/schema/jsontree"
 )
 
 // AppendInt appends a decimal number.
@@ -42,51 +44,12 @@ func AppendFloat(dst []byte, v float64) []byte {
 	return AppendInt(append(dst, 'E'), int64(e))
 }
 
-const hexDigits = "0123456789ABCDEF"
-
-// AppendString appends a JSON string. Invalid UTF-8 becomes U+FFFD.
+// AppendString appends a JSON string as Kafka's tools print it. Invalid UTF-8 becomes U+FFFD.
 func AppendString(dst, v []byte) []byte {
-	dst = append(dst, '"')
-	from := 0
-	for i := 0; i < len(v); {
-		c := v[i]
-		if c >= utf8.RuneSelf {
-			r, n := utf8.DecodeRune(v[i:])
-			if r == utf8.RuneError && n == 1 {
-				dst = append(append(dst, v[from:i]...), "\uFFFD"...)
-				from = i + 1
-			}
-			i += n
-			continue
-		}
-		if c >= ' ' && c != '"' && c != '\\' {
-			i++
-			continue
-		}
-		dst = append(dst, v[from:i]...)
-		dst = appendEscape(dst, c)
-		i++
-		from = i
+	if !utf8.Valid(v) {
+		v = AppendRaw(nil, v)
 	}
-	return append(append(dst, v[from:]...), '"')
-}
-
-func appendEscape(dst []byte, c byte) []byte {
-	switch c {
-	case '"', '\\':
-		return append(dst, '\\', c)
-	case '\n':
-		return append(dst, `\n`...)
-	case '\r':
-		return append(dst, `\r`...)
-	case '\t':
-		return append(dst, `\t`...)
-	case '\b':
-		return append(dst, `\b`...)
-	case '\f':
-		return append(dst, `\f`...)
-	}
-	return append(dst, '\\', 'u', '0', '0', hexDigits[c>>4], hexDigits[c&15])
+	return jsontree.AppendString(dst, v)
 }
 
 // AppendRaw appends bytes as text, as kafka-dump-log does. Invalid UTF-8 becomes U+FFFD.

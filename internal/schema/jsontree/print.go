@@ -38,8 +38,9 @@ const (
 	shortEscapes = `"\bfnrt`
 )
 
-// AppendString appends s in quotes. It escapes only quotes, backslashes and control characters.
-func AppendString(dst []byte, s string) []byte {
+// AppendString appends s in quotes. It escapes only quotes, backslashes and control characters. Unlike
+// jsontext.AppendQuote it writes \u001F in upper case, as Java's Jackson does, and stored schemas have that form.
+func AppendString[Text string | []byte](dst []byte, s Text) []byte {
 	const digits = "0123456789ABCDEF"
 	dst = append(dst, '"')
 	start := 0

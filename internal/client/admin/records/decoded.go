@@ -36,7 +36,7 @@ func AppendDecodedJSON(dst []byte, r *kgo.Record, key, value Decoded) []byte {
 func (d Decoded) appendFields(dst []byte, name string, data []byte) []byte {
 	field := func(suffix, text string) {
 		if text != "" {
-			dst = appendString(append(append(append(append(dst, `,"`...), name...), suffix...), `":`...), []byte(text))
+			dst = human.AppendJSONString(append(append(append(append(dst, `,"`...), name...), suffix...), `":`...), []byte(text))
 		}
 	}
 	open := func() []byte { return append(append(append(dst, '"'), name...), `":`...) }
@@ -52,7 +52,7 @@ func (d Decoded) appendFields(dst []byte, name string, data []byte) []byte {
 	case data == nil || d.Format == "json" || d.Format == "text":
 		dst = appendData(dst, name, data, encodingText)
 	default:
-		dst = appendString(open(), AppendCompact(nil, d.JSON))
+		dst = human.AppendJSONString(open(), AppendCompact(nil, d.JSON))
 		field("Encoding", encodingDecoded)
 	}
 	field("Format", d.Format)
@@ -74,12 +74,12 @@ func AppendCompact(dst, data []byte) []byte {
 		switch c := data[i]; {
 		case c >= 0x7f:
 			r, size := utf8.DecodeRune(data[i:])
-			i += size - 1
 			if human.Unsafe(r) {
-				dst = appendEscape(dst, r)
+				dst = human.AppendSafeJSON(dst, data[i:i+size])
 			} else {
 				dst = utf8.AppendRune(dst, r)
 			}
+			i += size - 1
 		case c == '\\':
 			dst = append(dst, c, data[i+1])
 			i++

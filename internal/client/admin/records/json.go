@@ -46,7 +46,7 @@ func appendHeaders(dst []byte, r *kgo.Record) []byte {
 // appendHeader appends a header as an object whose value has the given encoding.
 func appendHeader(dst []byte, h kgo.RecordHeader, encoding string) []byte {
 	if name := []byte(h.Key); utf8.Valid(name) { // Kafka defines the name as a string, so it needs no encoding field
-		dst = appendString(append(dst, `{"key":`...), name)
+		dst = human.AppendJSONString(append(dst, `{"key":`...), name)
 	} else {
 		dst = appendData(append(dst, '{'), "key", name, encodingBase64)
 	}
@@ -68,7 +68,7 @@ func AppendBase64JSON(dst []byte, r *kgo.Record) []byte {
 			dst = appendHeader(dst, h, encodingBase64)
 			continue
 		}
-		dst = appendString(append(dst, '['), []byte(h.Key))
+		dst = human.AppendJSONString(append(dst, '['), []byte(h.Key))
 		dst = append(appendBase64(append(dst, ','), h.Value), ']')
 	}
 	return append(dst, "]}\n"...)
@@ -76,14 +76,14 @@ func AppendBase64JSON(dst []byte, r *kgo.Record) []byte {
 
 // appendMetadata opens the object and appends the fields that both JSON forms share.
 func appendMetadata(dst []byte, r *kgo.Record) []byte {
-	dst = appendString(append(dst, `{"topic":`...), []byte(r.Topic))
+	dst = human.AppendJSONString(append(dst, `{"topic":`...), []byte(r.Topic))
 	dst = strconv.AppendInt(append(dst, `,"partition":`...), int64(r.Partition), 10)
 	dst = strconv.AppendInt(append(dst, `,"offset":`...), r.Offset, 10)
 	if n := DeliveryCount(r); n > 0 {
 		dst = strconv.AppendInt(append(dst, `,"deliveryCount":`...), int64(n), 10)
 	}
 	if mark := Uncommitted(r); mark != "" {
-		dst = appendString(append(dst, `,"transaction":`...), []byte(mark))
+		dst = human.AppendJSONString(append(dst, `,"transaction":`...), []byte(mark))
 	}
 	dst = strconv.AppendInt(append(dst, `,"timestamp":`...), r.Timestamp.UnixMilli(), 10)
 	dst = append(append(dst, `,"timestampType":"`...), timestampType(r)...)
@@ -113,7 +113,7 @@ func appendData(dst []byte, name string, data []byte, encoding string) []byte {
 	case encoding == encodingJSON:
 		dst = append(dst, data...)
 	case encoding == encodingText:
-		dst = appendString(dst, data)
+		dst = human.AppendJSONString(dst, data)
 	default:
 		dst = appendBase64(dst, data)
 	}
@@ -170,43 +170,4 @@ func appendBase64(dst, data []byte) []byte {
 		return append(dst, "null"...)
 	}
 	return append(base64.StdEncoding.AppendEncode(append(dst, '"'), data), '"')
-}
-
-const hexDigits = "0123456789abcdef"
-
-// appendEscape appends a character below U+10000 as a JSON escape.
-func appendEscape(dst []byte, r rune) []byte {
-	return append(dst, '\\', 'u', hexDigits[r>>12], hexDigits[r>>8&15], hexDigits[r>>4&15], hexDigits[r&15])
-}
-
-// appendString appends a JSON string. It escapes all control characters, including the ones that JSON allows, and
-// replaces bytes that are not UTF-8.
-func appendString(dst, text []byte) []byte {
-	dst = append(dst, '"')
-	start := 0
-	for i := 0; i < len(text); {
-		if c := text[i]; ' ' <= c && c <= '~' && c != '"' && c != '\\' {
-			i++
-			continue
-		}
-		dst = append(dst, text[start:i]...)
-		r, size := utf8.DecodeRune(text[i:])
-		switch {
-		case r == '"' || r == '\\':
-			dst = append(dst, '\\', byte(r))
-		case r == '\n':
-			dst = append(dst, `\n`...)
-		case r == '\r':
-			dst = append(dst, `\r`...)
-		case r == '\t':
-			dst = append(dst, `\t`...)
-		case human.Unsafe(r):
-			dst = appendEscape(dst, r)
-		default:
-			dst = utf8.AppendRune(dst, r)
-		}
-		i += size
-		start = i
-	}
-	return append(append(dst, text[start:]...), '"')
 }

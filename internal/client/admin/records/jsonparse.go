@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"math"
@@ -11,7 +12,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf16"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -56,6 +56,9 @@ func members(object []byte) (list []member, _ error) {
 type fields map[string]json.RawMessage
 
 // parseFields rejects unknown and repeated fields. Like encoding/json, it ignores the case of names.
+//
+// json/v2's Unmarshal would also reject repeated names and lone surrogates inside a field. Those must pass, because
+// headers may repeat, and a value is the user's data.
 func parseFields(object []byte, known ...string) (fields, error) {
 	list, err := members(object)
 	f := make(fields, len(list))
@@ -218,35 +221,12 @@ func decodeData(value json.RawMessage, encoding string) ([]byte, error) {
 		return value, nil
 	case bytes.IndexByte(value, '\\') < 0:
 		return value[1 : len(value)-1], nil
-	case hasLoneSurrogate(value):
+	}
+	text, err := jsontext.AppendUnquote(nil, value)
+	if err != nil { // the string is valid JSON in UTF-8, which leaves one cause
 		return nil, errors.New(`the string has half of a surrogate pair (\ud800 to \udfff), which UTF-8 cannot represent; use base64`)
 	}
-	var text string
-	err := json.Unmarshal(value, &text)
-	return []byte(text), err
-}
-
-// hasLoneSurrogate reports whether a valid JSON string has an escape that encoding/json would replace with U+FFFD.
-func hasLoneSurrogate(s []byte) bool {
-	escapeAt := func(i int) rune {
-		if !bytes.HasPrefix(s[i:], []byte(`\u`)) {
-			return 0
-		}
-		n, _ := strconv.ParseUint(string(s[i+2:i+6]), 16, 16)
-		return rune(n)
-	}
-	for i := 0; i < len(s); i++ {
-		if s[i] != '\\' {
-			continue
-		}
-		if first := escapeAt(i); utf16.IsSurrogate(first) {
-			if i += 6; utf16.DecodeRune(first, escapeAt(i)) == '\uFFFD' {
-				return true
-			}
-		}
-		i++
-	}
-	return false
+	return text, nil
 }
 
 // parseJSONHeaders reads an array of headers, or an object that maps names to values.

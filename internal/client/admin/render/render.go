@@ -64,7 +64,7 @@ func Write[T any](w io.Writer, format Format, result T, text func(T) string) err
 func WriteJSON(w io.Writer, result any) error {
 	data, err := json.MarshalIndent(emptyIfNil(result), "", "  ")
 	if err == nil {
-		_, err = w.Write(escapeJSON(append(data, '\n')))
+		_, err = w.Write(human.AppendSafeJSON(nil, append(data, '\n')))
 	}
 	return err
 }
@@ -82,7 +82,7 @@ func writeJSONLines(w io.Writer, result any) error {
 			return err
 		}
 	}
-	_, err := w.Write(escapeJSON(b.Bytes()))
+	_, err := w.Write(human.AppendSafeJSON(nil, b.Bytes()))
 	return err
 }
 
@@ -92,22 +92,4 @@ func emptyIfNil(result any) any {
 		return []struct{}{}
 	}
 	return result
-}
-
-// escapeJSON escapes the characters that are unsafe on a terminal but that encoding/json leaves as they are. They can
-// occur only inside strings, so the meaning does not change.
-func escapeJSON(data []byte) []byte {
-	unsafe := func(r rune) bool { return r > ' ' && human.Unsafe(r) }
-	if !bytes.ContainsFunc(data, unsafe) {
-		return data
-	}
-	var b bytes.Buffer
-	for _, r := range string(data) {
-		if unsafe(r) {
-			fmt.Fprintf(&b, `\u%04x`, r)
-		} else {
-			b.WriteRune(r)
-		}
-	}
-	return b.Bytes()
 }

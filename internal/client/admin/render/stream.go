@@ -43,7 +43,7 @@ func (s *Stream) item(line []byte) (err error) {
 	case Text:
 		_, err = s.w.WriteString(human.PrintableLines(string(line)))
 	case JSONLines:
-		_, err = s.w.Write(escapeJSON(line))
+		_, err = s.w.Write(human.AppendSafeJSON(nil, line))
 	case YAML:
 		err = writeYAML(s.w, []json.RawMessage{line})
 	case JSON:
@@ -52,7 +52,7 @@ func (s *Stream) item(line []byte) (err error) {
 			separator = "[\n  "
 		}
 		s.w.WriteString(separator)
-		_, err = s.w.Write(escapeJSON(bytes.TrimSpace(line)))
+		_, err = s.w.Write(human.AppendSafeJSON(nil, bytes.TrimSpace(line)))
 	}
 	return err
 }

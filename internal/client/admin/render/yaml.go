@@ -34,7 +34,7 @@ func writeYAML(w io.Writer, result any) error {
 	if err := e.Close(); err != nil {
 		return err
 	}
-	_, err = w.Write(escapeJSON(b.Bytes())) // unsafe characters occur only in double quotes, where YAML has JSON's escapes
+	_, err = w.Write(human.AppendSafeJSON(nil, b.Bytes())) // unsafe characters occur only in double quotes, where YAML has JSON's escapes
 	return err
 }
 
