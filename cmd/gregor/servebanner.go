@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
 
@@ -121,5 +122,5 @@ func shellWord(text string) string {
 	if runtime.GOOS == "windows" { // cmd.exe has no single quotes
 		return `"` + strings.ReplaceAll(text, `"`, `""`) + `"`
 	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+	return human.ShellQuote(text)
 }

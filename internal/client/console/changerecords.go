@@ -144,7 +144,7 @@ func produceCommand(r *request, record *kgo.Record, schemaFlags []string) string
 	if len(record.Value) == 0 || len(record.Value) > previewBytes {
 		return ""
 	}
-	return r.changeCommand("printf %s "+shellWord(string(record.Value))+" | gregor produce", []string{record.Topic}, append(flags, "--whole")...)
+	return r.changeCommand("printf %s "+human.ShellWord(string(record.Value))+" | gregor produce", []string{record.Topic}, append(flags, "--whole")...)
 }
 
 // recordPartitions returns the partitions that get a record, and warnings about that choice. Only a tombstone has several.

@@ -173,7 +173,7 @@ func registerCommand(r *request, s *schemas.Schema) string {
 	}
 	var compact bytes.Buffer
 	_ = json.Compact(&compact, []byte(s.Text)) // it writes nothing for Protobuf
-	pipe := "printf %s " + shellWord(cmp.Or(compact.String(), s.Text)) + " | "
+	pipe := "printf %s " + human.ShellWord(cmp.Or(compact.String(), s.Text)) + " | "
 	return cmp.Or(r.changeCommand(pipe+"gregor schemas register", []string{s.Subject, "-"}, flags...),
 		r.changeCommand("gregor schemas register", []string{s.Subject, "SCHEMA_FILE"}, flags...))
 }

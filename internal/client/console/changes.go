@@ -338,7 +338,7 @@ func (r *request) changeCommand(command string, args []string, flags ...string) 
 		if len(command)+len(word) > 2000 {
 			return ""
 		}
-		command += " " + shellWord(word)
+		command += " " + human.ShellWord(word)
 	}
 	if human.Printable(command) != command {
 		return ""

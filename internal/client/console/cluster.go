@@ -169,7 +169,7 @@ func repairNotices(s *selfrepair.Status) (list []clusterNotice) {
 		for _, m := range s.Moves {
 			copied += min(m.Copied, m.Size)
 		}
-		add("", "%v: %s of %s done, %s of %s copied", p.Cause, groupDigits(int64(p.Done)), plural(int64(p.Total), "replica"),
+		add("", "%v: %s of %s done, %s of %s copied", p.Cause, human.Grouped(int64(p.Done)), plural(int64(p.Total), "replica"),
 			human.Bytes(copied), human.Bytes(p.TotalBytes))
 	}
 	for _, why := range s.Waiting {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"html/template"
 	"reflect"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -20,7 +19,7 @@ const unknown = "–"
 // templateFuncs returns the functions that all templates may call. Those for integers accept any signed type.
 func templateFuncs() template.FuncMap {
 	return template.FuncMap{
-		"count":    known(groupDigits),
+		"count":    known(human.Grouped),
 		"total":    formatTotal,
 		"offset":   known(func(n int64) string { return strconv.FormatInt(n, 10) }),
 		"bytes":    known(human.Bytes),
@@ -38,7 +37,7 @@ func templateFuncs() template.FuncMap {
 		"ids":   joinIDs,
 		"join":  strings.Join,
 		"short": shorten,
-		"shell": shellWord,
+		"shell": human.ShellWord,
 	}
 }
 
@@ -56,15 +55,12 @@ func known(format func(int64) string) func(any) string {
 func formatTotal(n int, incomplete bool) string {
 	switch {
 	case !incomplete:
-		return groupDigits(int64(n))
+		return human.Grouped(int64(n))
 	case n == 0:
 		return unknown
 	}
-	return "≥ " + groupDigits(int64(n))
+	return "≥ " + human.Grouped(int64(n))
 }
-
-// groupDigits formats a number as in 1,234,567.
-func groupDigits(n int64) string { return human.Grouped(n) }
 
 // plural returns a number with a noun whose plural ends in s.
 func plural(n int64, noun string) string { return human.GroupedCount(n, noun) }
@@ -88,7 +84,7 @@ func formatRate(x float64) string {
 	case x > 0 && x < 10:
 		return strconv.FormatFloat(x, 'f', 1, 64)
 	}
-	return groupDigits(int64(x + 0.5))
+	return human.Grouped(int64(x + 0.5))
 }
 
 // percent returns part as a percentage of whole, from 0 to 100 and with one decimal.
@@ -116,12 +112,4 @@ func shorten(limit int, text string) string {
 		limit--
 	}
 	return text[:limit] + "…"
-}
-
-// shellWord quotes a name for a command that the reader may paste into a POSIX shell.
-func shellWord(s string) string {
-	if plain, _ := regexp.MatchString(`^[\w.:@/=,-]+$`, s); plain {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }

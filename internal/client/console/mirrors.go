@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // mirrorsView has the list of mirrors, or one mirror with its topics, or one mirror with the partitions of a topic.
@@ -40,7 +41,7 @@ func mirrorFiguresOf(state mirroring.State, p mirroring.Progress, troubled bool)
 	case state == mirroring.Promoted:
 		f.lagRank = -1
 	case p.Lag.Records != nil:
-		f.Lag, f.lagRank = groupDigits(*p.Lag.Records), *p.Lag.Records
+		f.Lag, f.lagRank = human.Grouped(*p.Lag.Records), *p.Lag.Records
 	}
 	switch {
 	case state == mirroring.Failed:

@@ -259,7 +259,7 @@ func (g *logDrawing) addOffsets(d *admin.PartitionDetail) {
 		lane := logLane{Label: label, Value: strconv.FormatInt(offset, 10), Points: g.point(offset, class)}
 		lane.Blocks = g.block(g.From, offset, "done "+class, "")
 		if next > offset {
-			lane.Note, lane.Blocks = groupDigits(next-offset)+" "+note, append(lane.Blocks, g.block(offset, next, "rest "+class, "")...)
+			lane.Note, lane.Blocks = human.Grouped(next-offset)+" "+note, append(lane.Blocks, g.block(offset, next, "rest "+class, "")...)
 		}
 		band.Lanes = append(band.Lanes, lane)
 		if offset > g.From && offset < g.To {
@@ -282,7 +282,7 @@ func (g *logDrawing) position(start, offset, end, lag int64, class string) logLa
 		lane.Blocks = slices.Concat(g.block(start, offset, "done "+class, ""), g.block(offset, end, "rest "+class, ""))
 	}
 	if lag > 0 {
-		lane.Note = groupDigits(lag) + " behind"
+		lane.Note = human.Grouped(lag) + " behind"
 	}
 	return lane
 }

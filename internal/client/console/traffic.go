@@ -10,6 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
 	"github.com/gregor-kafka/gregor/internal/extension/timeseries"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // The sources of traffic.
@@ -99,7 +100,7 @@ func (t *traffic) view(groups string) trafficView {
 	perSecond := chartCount(func(x float64) string { return formatRate(x) + "/s" })
 	records := draw(chartSpec{"Records", "per second", waiting, perSecond, []string{"In"}},
 		func(p *timeseries.Point) (bool, []float64) { return p.Partial, []float64{p.RecordsIn} })
-	whole := chartCount(func(x float64) string { return groupDigits(int64(min(x, 1<<62))) })
+	whole := chartCount(func(x float64) string { return human.Grouped(int64(min(x, 1<<62))) })
 	lag := draw(chartSpec{"Consumer lag", "records, " + groups, waiting, whole, []string{"Lag"}},
 		func(p *timeseries.Point) (bool, []float64) { return p.LagPartial, []float64{float64(p.Lag)} })
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // transactionCommandsMax limits the commands that the page shows for hanging transactions.
@@ -108,7 +109,7 @@ func transactionsPage(r *request) (*page, error) {
 }
 
 func transactionAbortCommand(o admin.OpenTransaction) string {
-	partition := shellWord(o.Partition.String())
+	partition := human.ShellWord(o.Partition.String())
 	if partition[0] == '-' {
 		partition = "-- " + partition
 	}

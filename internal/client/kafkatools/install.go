@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"github.com/gregor-kafka/gregor/internal/support/filemode"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // An Action is what an installation does to one file.
@@ -158,7 +159,7 @@ func (in *Installation) script(f File) string {
 	if in.windows {
 		return fmt.Sprintf("@rem %s\r\n@\"%s\" %s %%*\r\n", scriptMarker, in.batchPath(), f.tool)
 	}
-	return fmt.Sprintf("#!/bin/sh\n# %s\nexec '%s' %s \"$@\"\n", scriptMarker, strings.ReplaceAll(in.Binary, "'", `'\''`), f.tool)
+	return fmt.Sprintf("#!/bin/sh\n# %s\nexec %s %s \"$@\"\n", scriptMarker, human.ShellQuote(in.Binary), f.tool)
 }
 
 // batchPath returns the path of the binary for a batch file. cmd.exe reads the file in the console's code page, which

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/support/human"
-	"github.com/gregor-kafka/gregor/internal/support/lazy"
 	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
@@ -92,14 +91,7 @@ func userArgument(p security.Principal) string {
 	return name
 }
 
-var plainWord = lazy.Regexp(`^[a-zA-Z0-9_.:/@-]+$`)
-
-func shellWord(s string) string {
-	if plainWord().MatchString(s) {
-		return s
-	}
-	return "'" + strings.ReplaceAll(human.Printable(s), "'", `'\''`) + "'"
-}
+func shellWord(s string) string { return human.ShellWord(human.Printable(s)) }
 
 // Summarize returns the errors of the first widenings, and the number of the others.
 func Summarize(list []*Widening) (lines []string) {

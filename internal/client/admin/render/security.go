@@ -34,9 +34,7 @@ func ACLCommands(list []admin.ACL) string {
 	})
 }
 
-func shellQuote(s string) string {
-	return "'" + strings.ReplaceAll(human.Printable(s), "'", `'\''`) + "'"
-}
+func shellQuote(s string) string { return human.ShellQuote(human.Printable(s)) }
 
 // AddedACLs returns one line per ACL.
 func AddedACLs(list []admin.ACL) string {
