@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
@@ -101,12 +100,9 @@ func (c *ClusterFile) Store(clusterID string, dirs ...string) error {
 		return nil
 	}
 	text := []byte("# Written by gregor. Delete this file only to let the service form or join another cluster.\n")
-	text = fmt.Appendf(text, "%s=%s\n", clusterIDKey, escape(clusterID))
+	text = fmt.Appendf(text, "%s=%s\n", clusterIDKey, properties.Escape(clusterID))
 	for _, point := range points {
-		text = fmt.Appendf(text, "%s=%s\n", mountPointKey, escape(point))
+		text = fmt.Appendf(text, "%s=%s\n", mountPointKey, properties.Escape(point))
 	}
 	return vfs.WriteFileAtomic(vfs.OS, c.path, text)
 }
-
-// escape also protects spaces, because a parser drops those at the beginning of a value.
-func escape(value string) string { return strings.ReplaceAll(properties.Escape(value), " ", `\ `) }

@@ -7,7 +7,7 @@ import (
 )
 
 // appendProperty writes "key=value" as java.util.Properties.store does. The key has no
-// character that needs an escape.
+// character that needs an escape. properties.Escape escapes less, so the bytes would differ from Kafka's.
 func appendProperty(b []byte, key, value string) []byte {
 	b = append(append(b, key...), '=')
 	for i, c := range utf16.Encode([]rune(value)) {

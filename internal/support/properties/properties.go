@@ -197,8 +197,10 @@ func unescape(s string) (string, error) {
 // Escape returns a value in the syntax of a properties file. The result is in ASCII, so that every encoding reads it alike.
 func Escape(value string) string {
 	var b strings.Builder
-	for _, unit := range utf16.Encode([]rune(value)) {
+	for i, unit := range utf16.Encode([]rune(value)) {
 		switch {
+		case unit == ' ' && i == 0: // a parser would drop it
+			b.WriteString(`\ `)
 		case unit == '\\':
 			b.WriteString(`\\`)
 		case unit < ' ' || unit > '~':
@@ -206,6 +208,18 @@ func Escape(value string) string {
 		default:
 			b.WriteByte(byte(unit))
 		}
+	}
+	return b.String()
+}
+
+// EscapeKey is like Escape for a key, in which a separator or the start of a comment also needs a backslash.
+func EscapeKey(key string) string {
+	var b strings.Builder
+	for _, c := range key {
+		if strings.ContainsRune("=:#!", c) {
+			b.WriteByte('\\')
+		}
+		b.WriteString(Escape(string(c))) // each space is then a leading one
 	}
 	return b.String()
 }

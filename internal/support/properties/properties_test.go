@@ -42,6 +42,7 @@ func TestParse(t *testing.T) {
 	f(`path=C:\\tmp\\`, Property{"path", `C:\tmp\`, 1})
 	f(`a=\t\n\r\f\q\u0041\ud83d\ude00`, Property{"a", "\t\n\r\fqA\U0001F600", 1})
 	f("a="+Escape("B\\üro\n😀"), Property{"a", "B\\üro\n😀", 1})
+	f(EscapeKey("#a b:=\\é")+"="+Escape("  c "), Property{"#a b:=\\é", "  c ", 1})
 	f("a=\xe9", Property{"a", "é", 1})
 	f("a=1\na=2", Property{"a", "1", 1}, Property{"a", "2", 2})
 	f("a=b\\", Property{"a", "b", 1})

@@ -17,6 +17,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/advertised"
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/support/properties"
 	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )
 
@@ -39,8 +40,7 @@ func (t Target) Config() (config.Channel, error) {
 	}
 	for _, property := range t.Properties {
 		key, value, _ := strings.Cut(property, "=")
-		escape := strings.NewReplacer(`\`, `\\`, "\n", `\n`, "\r", `\r`, " ", `\ `, ":", `\:`, "#", `\#`, "!", `\!`).Replace
-		text = append(text, "\n\n"+escape(key)+"="+escape(value)...) // the empty line ends a continued line
+		text = append(text, "\n\n"+properties.EscapeKey(key)+"="+properties.Escape(value)...) // the empty line ends a continued line
 	}
 	c, err := config.ParseClient(bytes.NewReader(text), cmp.Or(t.ConfigFile, "--command-property"))
 	if err != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/security/sasl/jaas"
 	"github.com/gregor-kafka/gregor/internal/security/tlsconf"
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
+	"github.com/gregor-kafka/gregor/internal/support/properties"
 	"github.com/gregor-kafka/gregor/internal/support/security"
 	"github.com/gregor-kafka/gregor/internal/support/textfile"
 )
@@ -169,14 +170,14 @@ type dialFunc = func(ctx context.Context, network, address string) (net.Conn, er
 // tlsDialer returns a dialer that uses the ssl.* options of the JAAS entry, or nil if there are none. (Kafka class
 // JaasOptionsUtils.)
 func (e *endpoint) tlsDialer() (dialFunc, error) {
-	var properties strings.Builder
+	var text strings.Builder
 	for key, value := range e.Entry.WithPrefix("ssl.") {
-		fmt.Fprintf(&properties, "ssl.%s=%s\n", key, strings.NewReplacer(`\`, `\\`, "\n", `\n`, "\r", `\r`).Replace(value))
+		fmt.Fprintf(&text, "ssl.%s=%s\n", key, properties.Escape(value))
 	}
-	if properties.Len() == 0 {
+	if text.Len() == 0 {
 		return nil, nil
 	}
-	c, err := config.ParseClient(strings.NewReader(properties.String()), "JAAS options")
+	c, err := config.ParseClient(strings.NewReader(text.String()), "JAAS options")
 	if err != nil {
 		return nil, err
 	}
