@@ -22,7 +22,7 @@ func TestExplainRecord(t *testing.T) {
 	mustRun(t, "a\nb\n", "produce my-orders -p 1")
 	mustRun(t, "", "groups reset my-orders-1@1 my-orders --to 0 --execute")
 
-	const present = `^my-orders-1@\d: Retention deletes the record in .*\dh.*\nThat is between .* UTC, if nothing more is written.\n\nRetention\n  - retention.ms is 2h0m`
+	const present = `^my-orders-1@\d: Retention deletes the record in .*\d hour.*\nThat is between .* UTC, if nothing more is written.\n\nRetention\n  - retention.ms is 2 hours`
 	at := " -b " + broker.Addr()
 	wantOutput(t, "explain my-orders-1@0", 0, present)
 	wantOutput(t, "explain my-orders-1@1"+at, 0, present)

@@ -169,7 +169,7 @@ func (*partitionView) Ms(ms int64) string {
 	if ms < 0 {
 		return "unlimited"
 	}
-	return spellDurations(logview.FormatMs(ms))
+	return logview.FormatMs(ms)
 }
 
 // Limit formats a limit in bytes, which is negative if there is none.
@@ -204,7 +204,7 @@ func (v *partitionView) Until(t time.Time) string {
 	case ms <= 0:
 		return "expired"
 	default:
-		return "in " + spellDurations(logview.FormatMs(ms))
+		return "in " + logview.FormatMs(ms)
 	}
 }
 

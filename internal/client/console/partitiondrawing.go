@@ -162,7 +162,7 @@ func (g *logDrawing) addLog(l *logview.Log) {
 	removal := func(label string, r *logview.Removal) {
 		if r != nil && r.When(l.Now) != "never" {
 			offsets := logview.Offsets(r.Base, r.End)
-			band.Lanes = append(band.Lanes, logLane{Label: label, Value: spellDurations(r.When(l.Now)), Description: offsets, Blocks: visibleMarks(g.block(r.Base, r.End, "next", offsets))})
+			band.Lanes = append(band.Lanes, logLane{Label: label, Value: r.When(l.Now), Description: offsets, Blocks: visibleMarks(g.block(r.Base, r.End, "next", offsets))})
 		}
 	}
 	removal("Deleted next", l.Retention.Next)

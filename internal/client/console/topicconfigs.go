@@ -51,7 +51,7 @@ func topicConfigValueOf(key string, value *string) topicConfigValue {
 	case n == -2 && strings.HasPrefix(key, "local.retention."):
 		v.Readable = "as " + strings.TrimPrefix(key, "local.")
 	case strings.HasSuffix(key, ".ms") && n >= 1000 && n <= math.MaxInt64/int64(time.Millisecond):
-		v.Readable = formatDuration(time.Duration(n) * time.Millisecond)
+		v.Readable = human.DurationInWords(time.Duration(n) * time.Millisecond)
 	case strings.HasSuffix(key, ".bytes") && n >= 1024:
 		v.Readable = human.Bytes(n)
 	}

@@ -16,7 +16,7 @@ func FormatMs(ms int64) string {
 	if ms > 100*year {
 		return human.Count(ms/year, "year")
 	}
-	return human.Duration(time.Duration(ms) * time.Millisecond)
+	return human.DurationInWords(time.Duration(ms) * time.Millisecond)
 }
 
 // until formats the time from now to t.
@@ -30,7 +30,7 @@ func Offsets(start, end int64) string {
 	return fmt.Sprintf("offsets %d to %d", start, end-1)
 }
 
-// When says briefly how far away the window is, as in "in 3h10m". It returns "" for an empty window.
+// When says briefly how far away the window is, as in "in 3 hours 10 minutes". It returns "" for an empty window.
 func (w Window) When(now time.Time) string {
 	switch {
 	case w.Earliest.IsZero():
