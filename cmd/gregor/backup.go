@@ -8,7 +8,6 @@ import (
 	"net"
 	"runtime/debug"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -113,27 +112,25 @@ is "all", or else is the same for backups with the same --topics, --exclude and 
 }
 
 func backupListText(list *[]*archive.Entry) string {
-	var b, problems strings.Builder
-	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "ID\tTIME\tSTATE\tTOPICS\tGROUPS\tSIZE\tADDED\tKEY\tSCOPE")
+	var problems strings.Builder
+	rows := [][]string{{"ID", "TIME", "STATE", "TOPICS", "GROUPS", "SIZE", "ADDED", "KEY", "SCOPE"}}
 	for _, e := range *list {
-		totals := "-\t-\t-\t-\t-\t-"
+		totals := []string{"-", "-", "-", "-", "-", "-"}
 		if e.State == archive.Complete || e.State == archive.Partial {
 			key := human.Printable(e.KeyID)
 			if key == "" {
 				key = "none"
 			}
 			scope := cmp.Or(human.Printable(e.Series.Scope), "unknown")
-			totals = fmt.Sprintf("%d\t%d\t%s\t%s\t%s\t%s", e.Topics, e.Groups, human.Bytes(e.Bytes), human.Bytes(e.AddedBytes), key, scope)
+			totals = []string{fmt.Sprint(e.Topics), fmt.Sprint(e.Groups), human.Bytes(e.Bytes), human.Bytes(e.AddedBytes), key, scope}
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", e.ID, e.Time.UTC().Format(time.RFC3339), e.State, totals)
+		rows = append(rows, append([]string{e.ID, e.Time.UTC().Format(time.RFC3339), string(e.State)}, totals...))
 		if e.Problem != "" {
 			fmt.Fprintf(&problems, "problem: %s\n", human.Printable(e.Problem))
 		}
 		writeLines(&problems, "warning: ", e.Warnings)
 	}
-	w.Flush()
-	return b.String() + problems.String()
+	return render.Align(rows) + problems.String()
 }
 
 func backupDescribeCommand() *cobra.Command {
@@ -165,16 +162,15 @@ func backupDescribeText(d *archive.Description) string {
 		writeLines(&b, "--exclude ", d.Scope.Exclude)
 		writeLines(&b, "--skip ", d.Scope.Skip)
 	}
-	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "TOPIC\tPARTITIONS\tOFFSETS\tSIZE\tOLDEST\tNEWEST")
+	rows := [][]string{{"TOPIC", "PARTITIONS", "OFFSETS", "SIZE", "OLDEST", "NEWEST"}}
 	for _, t := range d.Contents {
-		times := "-\t-"
+		oldest, newest := "-", "-"
 		if !t.Newest.IsZero() {
-			times = t.Oldest.Format(time.RFC3339) + "\t" + t.Newest.Format(time.RFC3339)
+			oldest, newest = t.Oldest.Format(time.RFC3339), t.Newest.Format(time.RFC3339)
 		}
-		fmt.Fprintf(w, "%s\t%d\t%d\t%s\t%s\n", t.Name, t.Partitions, t.Offsets, human.Bytes(t.Bytes), times)
+		rows = append(rows, []string{t.Name, fmt.Sprint(t.Partitions), fmt.Sprint(t.Offsets), human.Bytes(t.Bytes), oldest, newest})
 	}
-	w.Flush()
+	b.WriteString(render.Align(rows))
 	writeLines(&b, "group: ", d.GroupIDs)
 	writeLines(&b, "warning: ", d.Warnings)
 	writeLines(&b, "not read: ", d.Unread)

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/support/human"
+	"github.com/gregor-kafka/gregor/internal/support/memlimit"
 )
 
 // diagnosticsPath takes a POST, so that only the Unix socket serves it.
@@ -66,7 +66,10 @@ func (d *Diagnostics) Get(ctx context.Context, q extension.DiagnosticsQuery) ([]
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	var out limitedBuffer
+	out := memlimit.Buffer{
+		SizeMax:  extension.DiagnosticsBytesMax,
+		TooLarge: fmt.Errorf("the item is larger than %s after compression", human.Bytes(int64(extension.DiagnosticsBytesMax))),
+	}
 	z, _ := gzip.NewWriterLevel(&out, gzip.BestSpeed) // fails only for an invalid level
 	if err := d.write(ctx, z, q); err != nil {
 		return nil, err
@@ -74,7 +77,7 @@ func (d *Diagnostics) Get(ctx context.Context, q extension.DiagnosticsQuery) ([]
 	if err := z.Close(); err != nil {
 		return nil, err
 	}
-	return out.buffer.Bytes(), nil
+	return out.Bytes, nil
 }
 
 func (d *Diagnostics) write(ctx context.Context, w io.Writer, q extension.DiagnosticsQuery) error {
@@ -87,16 +90,6 @@ func (d *Diagnostics) write(ctx context.Context, w io.Writer, q extension.Diagno
 		return errors.New("this node is embedded in another program, and does not profile that program")
 	}
 	return d.profiler(ctx, w, q.Item, time.Duration(q.DurationMs)*time.Millisecond)
-}
-
-// A limitedBuffer holds at most extension.DiagnosticsBytesMax.
-type limitedBuffer struct{ buffer bytes.Buffer }
-
-func (b *limitedBuffer) Write(p []byte) (int, error) {
-	if b.buffer.Len()+len(p) > extension.DiagnosticsBytesMax {
-		return 0, fmt.Errorf("the item is larger than %s after compression", human.Bytes(int64(extension.DiagnosticsBytesMax)))
-	}
-	return b.buffer.Write(p)
 }
 
 // Diagnose returns one item of a node's diagnostics in gzip format. It needs the Unix socket.

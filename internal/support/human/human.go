@@ -10,6 +10,7 @@ import (
 )
 
 // Bytes formats a size in the largest binary unit in which it is at least 1, as in "999 B" or "1.5 KiB".
+// go-humanize counts digits, not decimals, so it would print 12.4 GiB as "12 GiB".
 func Bytes(n int64) string {
 	if n < 1<<10 {
 		return fmt.Sprintf("%d B", n)
@@ -23,7 +24,7 @@ func Bytes(n int64) string {
 }
 
 // ParseBytes parses a size such as 4096, 10MB or 1.5GiB. KB, MB, GB and TB are powers of 1000, and KiB, MiB, GiB and TiB
-// are powers of 1024. The B may be left out.
+// are powers of 1024. The B may be left out. go-humanize would read 1,5GB as 15 GB.
 func ParseBytes(text string) (int64, error) {
 	number, base := strings.TrimSuffix(strings.ToLower(strings.TrimSpace(text)), "b"), 1000.0
 	if rest, ok := strings.CutSuffix(number, "i"); ok {

@@ -12,6 +12,8 @@ const precisionBits = 7
 
 // A Histogram summarizes durations in at most 60 KB. The minimum, the maximum and the mean are exact. A percentile is never
 // too low, and at most 1/128 too high. The zero value is empty.
+//
+// HdrHistogram's library would round the maximum and the mean, and drop a latency beyond a range that is fixed in advance.
 type Histogram struct {
 	buckets  []int64
 	count    int64

@@ -43,7 +43,7 @@ func Bench(r *loadgen.Result) string {
 		latencies = appendLatency(latencies, "end to end", r.Consumed.Latency)
 	}
 	latencies = appendLatency(latencies, "send delay", r.SendDelay)
-	return head + align(flows) + "\n" + align(latencies) + "\n" + arrivalCheck(r.Check) + lines(r.Warnings, func(w string) string { return "Warning: " + w })
+	return head + Align(flows) + "\n" + Align(latencies) + "\n" + arrivalCheck(r.Check) + lines(r.Warnings, func(w string) string { return "Warning: " + w })
 }
 
 func flowRow(name string, f *loadgen.Flow) []string {

@@ -169,7 +169,7 @@ func mirrorSummary(m *mirroring.Mirror) string {
 			rows = append(rows, []string{"failover:", readiness})
 		}
 	}
-	return fmt.Sprintf("mirror %s: %s, %s, %s\n", m.Name, m.State, human.Count(m.NumTopics, "topic"), human.Count(m.NumPartitions, "partition")) + indent(align(rows))
+	return fmt.Sprintf("mirror %s: %s, %s, %s\n", m.Name, m.State, human.Count(m.NumTopics, "topic"), human.Count(m.NumPartitions, "partition")) + indent(Align(rows))
 }
 
 // MirrorReadiness says whether a failover would work. It is empty if that does not apply, or if the brokers do not tell.

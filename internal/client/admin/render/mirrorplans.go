@@ -16,7 +16,7 @@ func MirrorPlan(p *admin.MirrorPlan) string {
 	if p.SourceBrokers > 0 {
 		source += fmt.Sprintf(" (cluster %s, %s)", p.SourceClusterID, human.Count(p.SourceBrokers, "broker"))
 	}
-	text := align(append([][]string{{"source:", human.Printable(source)}}, definitionRows(p.Definition)...))
+	text := Align(append([][]string{{"source:", human.Printable(source)}}, definitionRows(p.Definition)...))
 	if len(p.Topics) > 0 {
 		text += "\n" + table("TOPIC,PARTITIONS,RECORDS,SIZE,REUSES-LOCAL-TOPIC,SKIPPED-CONFIGS", p.Topics, func(t mirroring.PlannedTopic) []any {
 			local := "no"

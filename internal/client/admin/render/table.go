@@ -24,7 +24,7 @@ func table[T any](header string, items []T, row func(T) []any) string {
 		}
 		rows = append(rows, cells)
 	}
-	return align(rows)
+	return Align(rows)
 }
 
 func cell(v any) string {
@@ -42,8 +42,8 @@ func cell(v any) string {
 	return human.Printable(fmt.Sprint(v))
 }
 
-// align pads each cell but the last of its row to the width of its column. text/tabwriter is several times slower.
-func align(rows [][]string) string {
+// Align pads each cell but the last of its row to the width of its column. text/tabwriter is several times slower.
+func Align(rows [][]string) string {
 	const gap = 2
 	var widths []int
 	for _, cells := range rows {

@@ -11,6 +11,8 @@ import (
 	"unicode"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/gregor-kafka/gregor/internal/support/memlimit"
 )
 
 const maxProcessOutput = 64 << 10
@@ -25,7 +27,7 @@ func runCredentialProcess(ctx context.Context, command string) (credentials.Valu
 	if _, err := exec.LookPath(command); err == nil { // a path with spaces, whose quotes surrounded the whole value
 		words = []string{command}
 	}
-	var output limitedBuffer
+	output := memlimit.Buffer{SizeMax: maxProcessOutput, TooLarge: fmt.Errorf("the output exceeds %d bytes", maxProcessOutput)}
 	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
 	cmd.Stdout, cmd.WaitDelay = &output, time.Second // a child of the process may keep the pipe open
 	if err := cmd.Start(); err != nil {
@@ -41,7 +43,7 @@ func runCredentialProcess(ctx context.Context, command string) (credentials.Valu
 		AccessKeyID, SecretAccessKey, SessionToken string
 		Expiration                                 time.Time
 	}
-	if err := json.Unmarshal(output, &printed); err != nil || printed.AccessKeyID == "" || printed.SecretAccessKey == "" {
+	if err := json.Unmarshal(output.Bytes, &printed); err != nil || printed.AccessKeyID == "" || printed.SecretAccessKey == "" {
 		return credentials.Value{}, fmt.Errorf("credential_process %s: want JSON with AccessKeyId and SecretAccessKey on standard output", words[0])
 	}
 	value := static(printed.AccessKeyID, printed.SecretAccessKey, printed.SessionToken, "").Value
@@ -70,15 +72,4 @@ func splitCommand(command string) (words []string, ok bool) {
 		}
 	}
 	return words, quote == 0 && len(words) > 0
-}
-
-// A limitedBuffer holds up to maxProcessOutput bytes.
-type limitedBuffer []byte
-
-func (b *limitedBuffer) Write(p []byte) (int, error) {
-	if len(*b)+len(p) > maxProcessOutput {
-		return 0, fmt.Errorf("the output exceeds %d bytes", maxProcessOutput)
-	}
-	*b = append(*b, p...)
-	return len(p), nil
 }
