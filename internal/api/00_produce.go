@@ -565,8 +565,7 @@ const recordErrorsBytesMax = 256 << 10
 // writeRecordErrors writes the list of invalid records (KIP-467) and the error message.
 func (p *produceWork) writeRecordErrors(w *wire.Response, err error) {
 	var records []record.RecordError
-	var invalid *record.InvalidRecordError
-	if errors.As(err, &invalid) {
+	if invalid, ok := errors.AsType[*record.InvalidRecordError](err); ok {
 		records = invalid.Records
 	}
 	if w.Mark() > recordErrorsBytesMax {

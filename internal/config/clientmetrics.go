@@ -23,7 +23,7 @@ var pushIntervals = fmt.Sprintf("%d to %d", pushIntervalMsMin, pushIntervalMsMax
 // *ValueError.
 func ValidateClientMetrics(overrides map[string]string) error {
 	err := validate(ScopeClientMetrics, overrides)
-	if unknown := (*UnknownKeyError)(nil); errors.As(err, &unknown) {
+	if _, unknown := errors.AsType[*UnknownKeyError](err); unknown {
 		return &SubscriptionError{err}
 	}
 	if err != nil {
@@ -62,8 +62,8 @@ func isClientProperty(name string) bool {
 // constructs that only Java supports, such as lookahead.
 func mayBeJavaPattern(pattern string) bool {
 	_, err := syntax.Parse(pattern, syntax.Perl)
-	wrong := (*syntax.Error)(nil)
-	if !errors.As(err, &wrong) {
+	wrong, ok := errors.AsType[*syntax.Error](err)
+	if !ok {
 		return true
 	}
 	switch wrong.Code {

@@ -25,12 +25,12 @@ func (b *Broker) parseOverrides() (map[string]int, error) {
 		if item == "" {
 			continue
 		}
-		colon := strings.LastIndexByte(item, ':')
-		count, err := strconv.ParseInt(strings.TrimSpace(item[colon+1:]), 10, 32)
-		if colon < 1 || err != nil || count < 0 {
+		host, limit, _ := strings.CutLast(item, ":")
+		count, err := strconv.ParseInt(strings.TrimSpace(limit), 10, 32)
+		if host == "" || err != nil || count < 0 {
 			return nil, &ValueError{Key: overridesKey, Value: item, Want: "host:count, with a count of at least 0"}
 		}
-		limits[strings.Trim(strings.TrimSpace(item[:colon]), "[]")] = int(count)
+		limits[strings.Trim(strings.TrimSpace(host), "[]")] = int(count)
 	}
 	return limits, nil
 }

@@ -146,11 +146,10 @@ func parseHostPort(address string) (host string, port int, err error) {
 // cutIPv6Port splits an IPv6 address from its port. As in Kafka, the address may have a zone, which a URL would have
 // to escape, and the brackets are optional.
 func cutIPv6Port(address string) (host, port string, ok bool) {
-	colon := strings.LastIndexByte(address, ':')
-	if colon < 0 {
+	host, port, ok = strings.CutLast(address, ":")
+	if !ok {
 		return "", "", false
 	}
-	host, port = address[:colon], address[colon+1:]
 	if strings.HasPrefix(host, "[") && strings.HasSuffix(host, "]") {
 		host = host[1 : len(host)-1]
 	}

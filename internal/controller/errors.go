@@ -66,7 +66,7 @@ func (e *Error) Is(target error) bool {
 
 // KindOf returns the Kind of err, or "" if err is not an *Error.
 func KindOf(err error) Kind {
-	if e := (*Error)(nil); errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Kind
 	}
 	return ""

@@ -78,8 +78,8 @@ func (q *Quorum) handshakeWithFacts(ctx context.Context, address string, to Iden
 // logRejection logs that another voter has rejected this node's Hello. It logs each reason once, because raft keeps
 // retrying.
 func (q *Quorum) logRejection(err error) {
-	rejected := (*RejectedError)(nil)
-	if !errors.As(err, &rejected) {
+	rejected, ok := errors.AsType[*RejectedError](err)
+	if !ok {
 		return
 	}
 	if before, _ := q.rejections.Swap(rejected.By.NodeID, rejected.Reason); before != rejected.Reason {

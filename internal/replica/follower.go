@@ -250,8 +250,8 @@ func wholeBatches(set []byte, maxBytes int, maxEpoch int32) (size int, err error
 // inside the set is reset to the set's first offset.
 func (p *Partition) appendSet(log *commitlog.Log, set []byte, maxEpoch int32, appendTo appender) error {
 	_, err := appendTo(set, maxEpoch)
-	var unexpected *commitlog.UnexpectedOffsetError
-	if !errors.As(err, &unexpected) {
+	unexpected, ok := errors.AsType[*commitlog.UnexpectedOffsetError](err)
+	if !ok {
 		return err
 	}
 	o := log.Offsets()

@@ -108,8 +108,7 @@ func (c *Client) exchange(ctx context.Context, method, path string, body []byte)
 	}
 	response, err := c.http.Do(r)
 	if err != nil {
-		var u *url.Error // unwrapped, because it only repeats the method and URL
-		if errors.As(err, &u) {
+		if u, ok := errors.AsType[*url.Error](err); ok { // unwrapped, because it only repeats the method and URL
 			err = u.Err
 		}
 		return 0, nil, explainFailure(ctx, err)

@@ -50,8 +50,7 @@ func ReadJSON(r *http.Request, request any) error {
 
 func writeError(w http.ResponseWriter, err error) {
 	status := http.StatusInternalServerError
-	var s *StatusError
-	if errors.As(err, &s) {
+	if s, ok := errors.AsType[*StatusError](err); ok {
 		status = s.Status
 	}
 	writeJSON(w, status, errorResponse{err.Error()})

@@ -124,11 +124,11 @@ func (n *consoleNode) socketAddress(ctx context.Context, b *metadata.Broker, lis
 func boundAddress(listeners, listener, machine string) (string, error) {
 	for _, item := range config.SplitList(listeners) {
 		name, address, _ := strings.Cut(item, "://")
-		colon := strings.LastIndex(address, ":") // Kafka accepts an IPv6 address without brackets
-		if !strings.EqualFold(name, listener) || colon < 0 {
+		host, port, hasPort := strings.CutLast(address, ":") // Kafka accepts an IPv6 address without brackets
+		if !strings.EqualFold(name, listener) || !hasPort {
 			continue
 		}
-		host, port := strings.Trim(address[:colon], "[]"), address[colon+1:]
+		host = strings.Trim(host, "[]")
 		switch addr, _ := netip.ParseAddr(host); {
 		case port == "0":
 			return "", errors.New("the listener has no fixed port")

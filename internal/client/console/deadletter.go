@@ -22,8 +22,8 @@ func failureCause(headers []kgo.RecordHeader) []byte {
 			continue
 		}
 		trace := h.Value
-		if i := bytes.LastIndex(trace, []byte(causedBy)); i >= 0 {
-			trace = trace[i+len(causedBy):]
+		if _, cause, found := bytes.CutLast(trace, []byte(causedBy)); found {
+			trace = cause
 		}
 		line, _, _ := bytes.Cut(trace, []byte("\n"))
 		return bytes.TrimSpace(line)

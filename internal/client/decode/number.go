@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"strings"
+	"uuid"
 
 	"github.com/gregor-kafka/gregor/internal/client/typed"
 )
@@ -66,5 +67,5 @@ func decodeUUID(b *typed.Builder, data []byte) Result {
 
 // uuidText formats 16 bytes.
 func uuidText(id []byte) []byte {
-	return fmt.Appendf(nil, "%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
+	return []byte(uuid.UUID(id).String())
 }

@@ -33,15 +33,15 @@ const Latest = -1
 
 // ParseVersion splits SUBJECT[@VERSION]. A subject that itself ends in @NUMBER needs a version, such as @latest.
 func ParseVersion(text string) (subject string, version int32, _ error) {
-	i := strings.LastIndexByte(text, '@')
+	name, suffix, _ := strings.CutLast(text, "@")
 	subject, version = text, Latest
-	if n, err := strconv.ParseInt(text[i+1:], 10, 32); i >= 0 && err == nil {
+	if n, err := strconv.ParseInt(suffix, 10, 32); err == nil {
 		if n < 1 {
 			return "", 0, fmt.Errorf("%q: versions start at 1", text)
 		}
-		subject, version = text[:i], int32(n)
-	} else if i >= 0 && text[i+1:] == "latest" {
-		subject = text[:i]
+		subject, version = name, int32(n)
+	} else if suffix == "latest" {
+		subject = name
 	}
 	if subject == "" {
 		return "", 0, fmt.Errorf("%q: want SUBJECT or SUBJECT@VERSION", text)

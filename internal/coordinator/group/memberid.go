@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 	"time"
+	rfcuuid "uuid"
 
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
@@ -15,7 +16,7 @@ import (
 func newID(random io.Reader, now time.Time) string {
 	u := uuid.From(random)
 	binary.BigEndian.PutUint64(u[:], uint64(now.UnixMilli())<<16|0x7000|uint64(u[7]))
-	return fmt.Sprintf("%x-%x-%x-%x-%x", u[:4], u[4:6], u[6:8], u[8:10], u[10:])
+	return rfcuuid.UUID(u).String()
 }
 
 // newMemberID generates a member ID that starts with name, which is the client ID or the instance ID.

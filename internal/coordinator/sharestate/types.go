@@ -23,13 +23,13 @@ func (k Key) String() string {
 
 // ParseKey is the inverse of Key.String. The group ID may contain colons. An error matches ErrInvalidRequest.
 func ParseKey(s string) (Key, error) {
-	if last := strings.LastIndexByte(s, ':'); last >= 0 {
-		if first := strings.LastIndexByte(s[:last], ':'); first >= 0 && strings.TrimSpace(s[:first]) != "" {
-			id, idErr := uuid.Parse(s[first+1 : last])
-			partition, err := strconv.ParseInt(s[last+1:], 10, 32)
-			if idErr == nil && err == nil {
-				return Key{s[:first], id, int32(partition)}, nil
-			}
+	rest, partitionText, _ := strings.CutLast(s, ":")
+	group, idText, hasID := strings.CutLast(rest, ":")
+	if hasID && strings.TrimSpace(group) != "" {
+		id, idErr := uuid.Parse(idText)
+		partition, err := strconv.ParseInt(partitionText, 10, 32)
+		if idErr == nil && err == nil {
+			return Key{group, id, int32(partition)}, nil
 		}
 	}
 	return Key{}, invalidRequest(fmt.Sprintf("the share coordinator key %.200q does not have the form groupId:topicId:partition", s))

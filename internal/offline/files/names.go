@@ -109,8 +109,8 @@ func ParseDir(path string) (p topic.Partition, inactive string, ok bool) {
 	name := filepath.Base(path)
 	for suffix, why := range inactiveDirs {
 		if rest, found := strings.CutSuffix(name, suffix); found {
-			if dot := strings.LastIndexByte(rest, '.'); dot > 0 {
-				name, inactive = rest[:dot], why
+			if partition, _, hasID := strings.CutLast(rest, "."); hasID && partition != "" {
+				name, inactive = partition, why
 			}
 		}
 	}

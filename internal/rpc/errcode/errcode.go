@@ -199,7 +199,7 @@ func OfGroup(err error) int16 {
 	if err == nil { // errors.As would allocate
 		return 0
 	}
-	if failed := (*group.AppendError)(nil); !errors.As(err, &failed) {
+	if _, failed := errors.AsType[*group.AppendError](err); !failed {
 		return Of(err)
 	}
 	_, k := kafkaErrors(err)
@@ -246,7 +246,7 @@ func OfShareState(err error) int16 {
 
 // kafkaErrors returns the Kafka error for err, and the one to use if err occurred in a coordinator's log.
 func kafkaErrors(err error) (k, inGroup *kerr.Error) {
-	if errors.As(err, &k) {
+	if k, ok := errors.AsType[*kerr.Error](err); ok {
 		return k, k
 	}
 	if k, ok := byName[string(controller.KindOf(err))]; ok {

@@ -50,8 +50,8 @@ type fullName struct{ space, name string }
 
 // qualify resolves a name that may lack a namespace.
 func qualify(name, space string) fullName {
-	if i := strings.LastIndexByte(name, '.'); i >= 0 {
-		return fullName{name[:i], name[i+1:]}
+	if ownSpace, short, found := strings.CutLast(name, "."); found {
+		return fullName{ownSpace, short}
 	}
 	return fullName{space, name}
 }

@@ -20,8 +20,8 @@ type CorruptError struct {
 // HasAllEntries reports whether a read that returned err still returned all entries. That is the case if err is nil, or if only
 // one header byte is corrupt and the rest of the file determines its value.
 func HasAllEntries(err error) bool {
-	var corrupt *CorruptError
-	return err == nil || errors.As(err, &corrupt) && corrupt.repaired
+	corrupt, ok := errors.AsType[*CorruptError](err)
+	return err == nil || ok && corrupt.repaired
 }
 
 func (e *CorruptError) Error() string {

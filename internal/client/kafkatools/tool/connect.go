@@ -200,9 +200,9 @@ func parseURL(url string) (string, error) {
 	if _, rest, ok := strings.Cut(url, "://"); ok {
 		address = rest
 	}
-	colon := strings.LastIndexByte(address, ':')
-	host, port := strings.Trim(address[:max(colon, 0)], "[]"), address[colon+1:]
-	if colon < 0 || port == "" || strings.Trim(port, "0123456789") != "" || strings.ContainsAny(host, " /@") {
+	host, port, _ := strings.CutLast(address, ":")
+	host = strings.Trim(host, "[]")
+	if port == "" || strings.Trim(port, "0123456789") != "" || strings.ContainsAny(host, " /@") {
 		return "", Throw(ConfigException, "Invalid url in bootstrap.servers: %s", url)
 	}
 	if _, err := strconv.ParseUint(port, 10, 16); err != nil {
