@@ -71,7 +71,7 @@ type ACLResult struct {
 
 // CreateACLs adds the ACLs that are valid and new, and returns a result for each. (Kafka class AclControlManager.)
 func (c *Controller) CreateACLs(ctx context.Context, list []acl.Binding) ([]ACLResult, error) {
-	return decideWithinMemory(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, []ACLResult, error) {
+	return c.decideWithinMemory(ctx, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, []ACLResult, error) {
 		return createACLs(img, list, g)
 	})
 }
@@ -112,7 +112,7 @@ func createACLs(
 
 // DeleteACLs removes the ACLs that match any filter. It returns the matches of each filter, sorted.
 func (c *Controller) DeleteACLs(ctx context.Context, filters []acl.Filter) ([][]acl.Binding, error) {
-	return decide(ctx, c, false,
+	return c.decide(ctx, false,
 		func(img *metadata.Image, _ decisionContext) ([]metadata.Record, [][]acl.Binding, error) {
 			return deleteACLs(img, filters)
 		})

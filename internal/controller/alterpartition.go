@@ -39,7 +39,7 @@ type ISRState struct {
 func (c *Controller) AlterPartition(
 	ctx context.Context, broker int32, brokerEpoch int64, changes []ISRChange,
 ) ([]ISRState, error) {
-	return decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, []ISRState, error) {
+	return c.decide(ctx, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, []ISRState, error) {
 		return alterPartitions(img, broker, brokerEpoch, changes, &g.Rules)
 	})
 }

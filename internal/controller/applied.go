@@ -12,7 +12,7 @@ import (
 // StoreApplied changes the nodes' lists of applied users and ACLs, and returns the items that they had before.
 func (c *Controller) StoreApplied(ctx context.Context, req extension.AppliedRequest) ([]string, error) {
 	var records []metadata.Record
-	before, err := decide(ctx, c, false,
+	before, err := c.decide(ctx, false,
 		func(img *metadata.Image, _ decisionContext) ([]metadata.Record, []string, error) {
 			malformed := slices.ContainsFunc(req.Items, func(item string) bool { return !applied.Valid(item) })
 			switch {

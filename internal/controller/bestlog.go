@@ -117,7 +117,7 @@ func (c *Controller) logElections(e *bestLogElections) {
 // ReportLogs stores a broker's reports, and runs the elections that were waiting only for them. From the reports
 // of leaders it stores how far their partitions have come. It ignores stale reports.
 func (c *Controller) ReportLogs(ctx context.Context, broker int32, brokerEpoch int64, reports []bestlog.Report) error {
-	e, err := decide(ctx, c, false,
+	e, err := c.decide(ctx, false,
 		func(img *metadata.Image, g decisionContext) ([]metadata.Record, *bestLogElections, error) {
 			b := img.Broker(broker)
 			if err := checkBrokerEpoch(b, broker, brokerEpoch); err != nil {
@@ -185,7 +185,7 @@ const reportPollInterval = 100 * time.Millisecond
 // it yet.
 func (c *Controller) awaitLogReports(ctx context.Context, partitions []topic.Partition) error {
 	for range bestlog.ShortWait / reportPollInterval {
-		pending, err := decide(ctx, c, false,
+		pending, err := c.decide(ctx, false,
 			func(img *metadata.Image, g decisionContext) ([]metadata.Record, bool, error) {
 				list := partitions
 				survey := c.surveyAt(img, g)
@@ -236,7 +236,7 @@ func (c *Controller) PendingElections(
 			return nil, err
 		}
 	}
-	return decide(ctx, c, false,
+	return c.decide(ctx, false,
 		func(img *metadata.Image, g decisionContext) (_ []metadata.Record, list []bestlog.Status, _ error) {
 			survey := c.surveyAt(img, g)
 			changes := newPartitionChanges(img, &g.Rules, nil)

@@ -270,7 +270,7 @@ func checkFeatures(img *metadata.Image, r Registration) error {
 // UnregisterBroker removes a broker's registration, and removes the broker from every leadership, ISR and ELR. Its
 // replicas stay assigned to its ID. If the broker is still running, it stays fenced until it restarts.
 func (c *Controller) UnregisterBroker(ctx context.Context, broker int32) error {
-	_, err := decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, struct{}, error) {
+	_, err := c.decide(ctx, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, struct{}, error) {
 		records, err := unregisterBroker(img, broker, &g.Rules)
 		return records, struct{}{}, err
 	})
@@ -342,7 +342,7 @@ const producerIDBlock = 1000
 func (c *Controller) AllocateProducerIDs(
 	ctx context.Context, broker int32, brokerEpoch int64,
 ) (first int64, count int, err error) {
-	first, err = decide(ctx, c, false, func(img *metadata.Image, _ decisionContext) ([]metadata.Record, int64, error) {
+	first, err = c.decide(ctx, false, func(img *metadata.Image, _ decisionContext) ([]metadata.Record, int64, error) {
 		return allocateProducerIDs(img, broker, brokerEpoch)
 	})
 	if err != nil {

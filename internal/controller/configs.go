@@ -44,7 +44,7 @@ type AlterConfig struct {
 // AlterConfigs changes configurations and returns one error (or nil) for each resource, in order. The changes to one
 // resource are atomic.
 func (c *Controller) AlterConfigs(ctx context.Context, resources []AlterConfig, validateOnly bool) ([]error, error) {
-	return decideWithinMemory(ctx, c, validateOnly,
+	return c.decideWithinMemory(ctx, validateOnly,
 		func(img *metadata.Image, g decisionContext) ([]metadata.Record, []error, error) {
 			return alterConfigs(img, resources, g)
 		})

@@ -286,7 +286,7 @@ type proposal[A any] struct {
 
 // decide queues a decision and returns its response once its records are committed. With validateOnly the records are
 // discarded.
-func decide[A any](ctx context.Context, c *Controller, validateOnly bool, d decision[A]) (response A, err error) {
+func (c *Controller) decide[A any](ctx context.Context, validateOnly bool, d decision[A]) (response A, err error) {
 	proposed := make(chan proposal[A], 1)
 	select {
 	case c.events <- func() { proposed <- propose(ctx, c, validateOnly, d) }:
@@ -362,7 +362,7 @@ func notController(err error) error {
 
 // change is like decide, for decisions without a response.
 func (c *Controller) change(ctx context.Context, d func(*metadata.Image) ([]metadata.Record, error)) error {
-	_, err := decide(ctx, c, false, func(img *metadata.Image, _ decisionContext) ([]metadata.Record, struct{}, error) {
+	_, err := c.decide(ctx, false, func(img *metadata.Image, _ decisionContext) ([]metadata.Record, struct{}, error) {
 		records, err := d(img)
 		return records, struct{}{}, err
 	})

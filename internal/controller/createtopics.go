@@ -44,7 +44,7 @@ type CreatedTopic struct {
 // CreateTopics creates topics and returns one result for each, in order. It returns an error if the whole request is
 // rejected or cannot be committed.
 func (c *Controller) CreateTopics(ctx context.Context, topics []NewTopic, validateOnly bool) ([]CreatedTopic, error) {
-	return decideWithinMemory(ctx, c, validateOnly,
+	return c.decideWithinMemory(ctx, validateOnly,
 		func(img *metadata.Image, g decisionContext) ([]metadata.Record, []CreatedTopic, error) {
 			return createTopics(img, topics, g)
 		})

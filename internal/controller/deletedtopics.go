@@ -225,7 +225,7 @@ func releaseID(img *metadata.Image, id uuid.UUID) []metadata.Record {
 // ChangeDeleted changes the list of deleted topics. A rejection is part of the result, so an error means that the
 // outcome is unknown.
 func (c *Controller) ChangeDeleted(ctx context.Context, change undeletestate.Change) (undeletestate.Result, error) {
-	return decide(ctx, c, change.ValidateOnly,
+	return c.decide(ctx, change.ValidateOnly,
 		func(img *metadata.Image, g decisionContext) ([]metadata.Record, undeletestate.Result, error) {
 			records, result, err := changeDeleted(img, &change, &g)
 			if err != nil {

@@ -22,7 +22,7 @@ type DirectoryAssignment struct {
 func (c *Controller) AssignDirectories(
 	ctx context.Context, broker int32, brokerEpoch int64, list []DirectoryAssignment,
 ) ([]error, error) {
-	return decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, []error, error) {
+	return c.decide(ctx, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, []error, error) {
 		return assignDirectories(img, broker, brokerEpoch, list, &g.Rules, g.sessions)
 	})
 }
@@ -104,7 +104,7 @@ func (s *partitionChanges) assign(
 // DirectoriesOffline records that log directories of a broker have failed. The broker loses the leadership and leaves
 // the ISR of the partitions in them. (OfflineLogDirs in Kafka's heartbeat.)
 func (c *Controller) DirectoriesOffline(ctx context.Context, broker int32, brokerEpoch int64, dirs []uuid.UUID) error {
-	_, err := decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, struct{}, error) {
+	_, err := c.decide(ctx, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, struct{}, error) {
 		records, err := directoriesOffline(img, broker, brokerEpoch, dirs, &g.Rules)
 		return records, struct{}{}, err
 	})

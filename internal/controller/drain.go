@@ -39,7 +39,7 @@ func DrainedBrokers(img *metadata.Image) []extension.DrainedBroker {
 // ChangeDrains marks brokers as drained, or ends that. It ignores those that are not registered, because they get no
 // replicas anyway.
 func (c *Controller) ChangeDrains(ctx context.Context, change extension.DrainChange) error {
-	_, err := decide(ctx, c, false, func(img *metadata.Image, _ decisionContext) ([]metadata.Record, struct{}, error) {
+	_, err := c.decide(ctx, false, func(img *metadata.Image, _ decisionContext) ([]metadata.Record, struct{}, error) {
 		if !change.Drained {
 			return endDrains(img, change.Brokers), struct{}{}, nil
 		}

@@ -41,7 +41,7 @@ type applicant struct {
 // would make a restarted broker back off for longer.
 func (c *Controller) registerWhenDecided(ctx context.Context, r Registration, register decision[int64]) (int64, error) {
 	for end := time.Now().Add(undecidedMax); ; {
-		epoch, err := decide(ctx, c, false,
+		epoch, err := c.decide(ctx, false,
 			func(img *metadata.Image, g decisionContext) ([]metadata.Record, int64, error) {
 				if err := c.sessions.checkCopy(img, &r, g); err != nil {
 					return nil, -1, err

@@ -45,7 +45,7 @@ func (c *Controller) ElectLeaders(
 // several commits, between which other requests are served. After an error, some of the elections may have been
 // committed.
 func (c *Controller) electAll(ctx context.Context, kind ElectionType) (elected []ElectedLeader, err error) {
-	candidates, err := decide(ctx, c, false,
+	candidates, err := c.decide(ctx, false,
 		func(img *metadata.Image, _ decisionContext) ([]metadata.Record, []topic.Partition, error) {
 			return nil, kind.candidates(img), kind.check()
 		})
@@ -70,7 +70,7 @@ func (c *Controller) electAll(ctx context.Context, kind ElectionType) (elected [
 func (c *Controller) elect(
 	ctx context.Context, kind ElectionType, partitions []topic.Partition,
 ) ([]ElectedLeader, error) {
-	return decide(ctx, c, false,
+	return c.decide(ctx, false,
 		func(img *metadata.Image, g decisionContext) ([]metadata.Record, []ElectedLeader, error) {
 			survey := c.surveyAt(img, g)
 			return electLeaders(img, kind, partitions, &g.Rules, func(at topic.Partition) bestlog.Decision {

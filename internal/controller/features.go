@@ -29,7 +29,7 @@ type Voters struct {
 func (c *Controller) UpdateFeatures(
 	ctx context.Context, updates []FeatureUpdate, voters Voters, validateOnly bool,
 ) error {
-	_, err := decide(ctx, c, validateOnly,
+	_, err := c.decide(ctx, validateOnly,
 		func(img *metadata.Image, g decisionContext) ([]metadata.Record, struct{}, error) {
 			records, err := updateFeatures(img, updates, voters, &g.Rules)
 			return records, struct{}{}, err

@@ -52,7 +52,7 @@ func (f FirstUsers) regainsAccess(img *metadata.Image, u scram.User) bool {
 
 // AddFirstUsers adds the missing users and returns them. It never replaces a credential. Afterwards all users are Known.
 func (c *Controller) AddFirstUsers(ctx context.Context, f FirstUsers) ([]scram.User, error) {
-	return decide(ctx, c, false,
+	return c.decide(ctx, false,
 		func(img *metadata.Image, _ decisionContext) (records []metadata.Record, added []scram.User, _ error) {
 			if img.Feature(metadata.MetadataVersion) < metadata.Level3_5IV2 {
 				return nil, nil, reject(UnsupportedVersion, "The current metadata.version does not support SCRAM")

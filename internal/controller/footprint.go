@@ -30,10 +30,10 @@ func WithCreator(ctx context.Context, by statebudget.Creator) context.Context {
 }
 
 // decideWithinMemory is like decide, but rejects the whole request if admitMetadata does.
-func decideWithinMemory[A any](ctx context.Context, c *Controller, validateOnly bool, d decision[A]) (A, error) {
+func (c *Controller) decideWithinMemory[A any](ctx context.Context, validateOnly bool, d decision[A]) (A, error) {
 	var growth int64
 	var full error
-	response, err := decide(ctx, c, validateOnly,
+	response, err := c.decide(ctx, validateOnly,
 		func(img *metadata.Image, g decisionContext) (_ []metadata.Record, none A, _ error) {
 			records, response, err := d(img, g)
 			if err != nil {

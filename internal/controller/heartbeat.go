@@ -58,7 +58,7 @@ func (c *Controller) Heartbeat(ctx context.Context, h Heartbeat) (HeartbeatRespo
 	if b := img.Broker(h.Broker); b != nil && b.Epoch == h.BrokerEpoch { // recorded here, because the queue may be long
 		defer c.opts.Liveness.Heartbeat(img, b, h.Contacts, h.Unreached, h.Connection)()
 	}
-	response, err := decide(ctx, c, false,
+	response, err := c.decide(ctx, false,
 		func(img *metadata.Image, g decisionContext) ([]metadata.Record, HeartbeatResponse, error) {
 			// The decision may run again, so it must not modify the request.
 			h := h

@@ -18,7 +18,7 @@ import (
 // ChangeMirror changes a mirror, its topics or its partitions. A rejection is part of the result, so an error means
 // that the outcome is unknown.
 func (c *Controller) ChangeMirror(ctx context.Context, change mirrorstate.Change) (mirrorstate.Result, error) {
-	return decide(ctx, c, change.ValidateOnly,
+	return c.decide(ctx, change.ValidateOnly,
 		func(img *metadata.Image, g decisionContext) ([]metadata.Record, mirrorstate.Result, error) {
 			d := mirrorDecision{
 				img:      img,

@@ -27,7 +27,7 @@ type QuotaOp struct {
 // AlterClientQuotas applies quota changes and returns an error (or nil) for each. An entity that occurs twice is not
 // changed. (Kafka class ClientQuotaControlManager.)
 func (c *Controller) AlterClientQuotas(ctx context.Context, list []QuotaChange, validateOnly bool) ([]error, error) {
-	return decideWithinMemory(ctx, c, validateOnly,
+	return c.decideWithinMemory(ctx, validateOnly,
 		func(img *metadata.Image, _ decisionContext) ([]metadata.Record, []error, error) {
 			return alterClientQuotas(img, list)
 		})

@@ -20,7 +20,7 @@ type Reassignment struct {
 // replicas are added at once, and old ones are removed by completeReassignment. Repeating a request changes nothing.
 // Unless mayResize, a partition keeps its number of replicas.
 func (c *Controller) AlterReassignments(ctx context.Context, list []Reassignment, mayResize bool) ([]error, error) {
-	return decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, []error, error) {
+	return c.decide(ctx, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, []error, error) {
 		return alterReassignments(img, list, mayResize, &g.Rules)
 	})
 }

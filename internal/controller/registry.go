@@ -17,7 +17,7 @@ func (c *Controller) StoreRegistryProgress(
 	ctx context.Context, w extension.RegistryProgress,
 ) (extension.RegistryProgress, error) {
 	var records []metadata.Record
-	stored, err := decide(ctx, c, false,
+	stored, err := c.decide(ctx, false,
 		func(img *metadata.Image, _ decisionContext) ([]metadata.Record, extension.RegistryProgress, error) {
 			if mirrorstate.TopicOf(img, img.Topic(topic.Schemas)).ReadOnly() {
 				w.Sequence = 0 // a late call about the writes before the mirror

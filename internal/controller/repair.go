@@ -121,7 +121,7 @@ func (r *Repairer) step(ctx context.Context, img *metadata.Image, epoch int32, s
 	}
 	next := r.next
 	current := r.planned.Equal(now)
-	result, err := decide(ctx, r.c, false,
+	result, err := r.c.decide(ctx, false,
 		func(img *metadata.Image, g decisionContext) ([]metadata.Record, *repairResult, error) {
 			if g.epoch != epoch || storedRepairState(img) != storedRepairState(v.img) { // the observation is stale
 				return nil, nil, nil
@@ -281,7 +281,7 @@ func (r *Repairer) Resume(ctx context.Context) ([]selfrepair.Cause, error) {
 
 // edit commits an operator's change to the state.
 func (r *Repairer) edit(ctx context.Context, change func(*repairEdit)) (*repairEdit, error) {
-	e, err := decide(ctx, r.c, false,
+	e, err := r.c.decide(ctx, false,
 		func(img *metadata.Image, g decisionContext) ([]metadata.Record, *repairEdit, error) {
 			e := newRepairEdit(img, &g.Rules)
 			s := r.settings(img)

@@ -191,7 +191,7 @@ func HasOperatorMoves(img *metadata.Image) bool {
 // EndThrottles gives configs the values back that they had before a command made them temporary, and returns their
 // number. It may leave some for a later call.
 func (c *Controller) EndThrottles(ctx context.Context, end extension.EndThrottles) (int, error) {
-	return decide(ctx, c, false, func(img *metadata.Image, _ decisionContext) ([]metadata.Record, int, error) {
+	return c.decide(ctx, false, func(img *metadata.Image, _ decisionContext) ([]metadata.Record, int, error) {
 		records, ended := endThrottles(img, end)
 		return records, ended, nil
 	})

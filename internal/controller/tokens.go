@@ -42,7 +42,7 @@ type Token = metadata.DelegationTokenRecord
 // CreateToken creates a token with the owner, requester and renewers of t, and assigns its ID and timestamps. A
 // lifetime below 1 selects the maximum.
 func (c *Controller) CreateToken(ctx context.Context, t Token, lifetimeMs int64) (*Token, error) {
-	return decideWithinMemory(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, *Token, error) {
+	return c.decideWithinMemory(ctx, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, *Token, error) {
 		return createToken(img, t, lifetimeMs, g)
 	})
 }
@@ -121,7 +121,7 @@ type TokenChange struct {
 func (c *Controller) ChangeToken(ctx context.Context, change TokenChange) (*Token, error) {
 	// The lookup is outside the decision, so that it delays no other one.
 	id := c.tokens.find(c.opts.Quorum.Tail(), c.opts.Rules.Tokens.Key, change.HMAC)
-	return decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, *Token, error) {
+	return c.decide(ctx, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, *Token, error) {
 		return changeToken(img, id, change, g)
 	})
 }

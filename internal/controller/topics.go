@@ -27,7 +27,7 @@ type DeletedTopic struct {
 // so that each topic gets its grace period. If a later one fails, its error is the result of all remaining topics.
 func (c *Controller) DeleteTopics(ctx context.Context, topics []TopicRef) ([]DeletedTopic, error) {
 	deleteFirst := func(topics []TopicRef) ([]DeletedTopic, error) {
-		return decide(ctx, c, false,
+		return c.decide(ctx, false,
 			func(img *metadata.Image, g decisionContext) ([]metadata.Record, []DeletedTopic, error) {
 				return deleteTopics(img, topics[:countDeletable(img, topics)], g)
 			})
@@ -144,7 +144,7 @@ type PartitionsIncrease struct {
 func (c *Controller) CreatePartitions(
 	ctx context.Context, topics []PartitionsIncrease, validateOnly bool,
 ) ([]error, error) {
-	return decide(ctx, c, validateOnly,
+	return c.decide(ctx, validateOnly,
 		func(img *metadata.Image, g decisionContext) ([]metadata.Record, []error, error) {
 			return createPartitions(img, topics, g)
 		})

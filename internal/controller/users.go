@@ -49,7 +49,7 @@ func UserRecord(name string, m scram.Mechanism, c scram.Credential) metadata.Rec
 // AlterUsers applies the valid changes, at most one per user. A user who loses its last credential also loses its
 // delegation tokens. (Kafka class ScramControlManager, KIP-554.)
 func (c *Controller) AlterUsers(ctx context.Context, changes []UserChange) ([]ChangedUser, error) {
-	return decideWithinMemory(ctx, c, false,
+	return c.decideWithinMemory(ctx, false,
 		func(img *metadata.Image, _ decisionContext) ([]metadata.Record, []ChangedUser, error) {
 			return alterUsers(img, changes)
 		})

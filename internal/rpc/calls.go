@@ -27,7 +27,7 @@ type jsonCall struct {
 }
 
 // askBroker sends a call to another broker once.
-func askBroker[A any](ctx context.Context, p *Peers, broker int32, call jsonCall, request any) (response A, _ error) {
+func (p *Peers) askBroker[A any](ctx context.Context, broker int32, call jsonCall, request any) (response A, _ error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	encoded, _ := json.Marshal(request) // its types cannot fail
 	req.UnknownTags.Set(call.tag, encoded)
@@ -49,7 +49,7 @@ func askBroker[A any](ctx context.Context, p *Peers, broker int32, call jsonCall
 
 // askController sends a call to the active controller, or passes it to local if that is this node. It retries until ctx is done while
 // none responds. A call that must be executed once is retried only if it was not processed.
-func askController[Q, A any](ctx context.Context, c *ClusterController, call jsonCall, request Q, local func(context.Context, Q) (A, error)) (response A, err error) {
+func (c *ClusterController) askController[Q, A any](ctx context.Context, call jsonCall, request Q, local func(context.Context, Q) (A, error)) (response A, err error) {
 	encoded, _ := json.Marshal(request) // its types cannot fail
 	send := ActiveController.Request
 	if call.once {
@@ -94,33 +94,33 @@ var (
 
 // AskMirror sends a query about a mirror to another broker.
 func (p *Peers) AskMirror(ctx context.Context, broker int32, r mirroring.Request) (mirroring.Response, error) {
-	return askBroker[mirroring.Response](ctx, p, broker, jsonCall{tag: extension.MirrorTag, unsupported: errNoMirroring}, r)
+	return p.askBroker[mirroring.Response](ctx, broker, jsonCall{tag: extension.MirrorTag, unsupported: errNoMirroring}, r)
 }
 
 // AskDeleted sends a request about a deleted topic to another broker.
 func (p *Peers) AskDeleted(ctx context.Context, broker int32, r undeletion.Request) (undeletion.Response, error) {
-	return askBroker[undeletion.Response](ctx, p, broker, jsonCall{tag: extension.UndeleteTag, unsupported: ErrNoUndelete}, r)
+	return p.askBroker[undeletion.Response](ctx, broker, jsonCall{tag: extension.UndeleteTag, unsupported: ErrNoUndelete}, r)
 }
 
 // ChangeMirror sends a change of a mirror to the active controller. A repetition has no further effect.
 func (c *ClusterController) ChangeMirror(ctx context.Context, change mirrorstate.Change) (mirrorstate.Result, error) {
-	return fromController(askController(ctx, c, jsonCall{tag: extension.MirrorChangeTag, unsupported: errNoMirroring}, change, c.Controller.ChangeMirror))
+	return fromController(c.askController(ctx, jsonCall{tag: extension.MirrorChangeTag, unsupported: errNoMirroring}, change, c.Controller.ChangeMirror))
 }
 
 // ChangeDeleted sends a change of the deleted topics to the active controller.
 func (c *ClusterController) ChangeDeleted(ctx context.Context, change undeletestate.Change) (undeletestate.Result, error) {
 	call := jsonCall{tag: extension.UndeleteChangeTag, unsupported: ErrNoUndelete, once: !change.Idempotent()}
-	return fromController(askController(ctx, c, call, change, c.Controller.ChangeDeleted))
+	return fromController(c.askController(ctx, call, change, c.Controller.ChangeDeleted))
 }
 
 var errNoTemporaryThrottles = errors.New("the active controller does not end throttles, because it runs Apache Kafka or an earlier release")
 
 // EndThrottles asks the active controller to undo temporary throttles.
 func (c *ClusterController) EndThrottles(ctx context.Context, end extension.EndThrottles) (int, error) {
-	return askController(ctx, c, jsonCall{tag: extension.EndThrottlesTag, unsupported: errNoTemporaryThrottles}, end, c.Controller.EndThrottles)
+	return c.askController(ctx, jsonCall{tag: extension.EndThrottlesTag, unsupported: errNoTemporaryThrottles}, end, c.Controller.EndThrottles)
 }
 
 // StoreRegistryProgress sends the schema registry's progress to the active controller.
 func (c *ClusterController) StoreRegistryProgress(ctx context.Context, w extension.RegistryProgress) (extension.RegistryProgress, error) {
-	return askController(ctx, c, jsonCall{tag: extension.RegistryProgressTag, unsupported: errNoRegistryProgress}, w, c.Controller.StoreRegistryProgress)
+	return c.askController(ctx, jsonCall{tag: extension.RegistryProgressTag, unsupported: errNoRegistryProgress}, w, c.Controller.StoreRegistryProgress)
 }
