@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/source"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/support/human"
 	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
@@ -177,7 +178,9 @@ func expiredBelow(p *replica.Partition, configs map[string]string, now time.Time
 		return 0
 	}
 	limitMs, limitBytes := config.Retention(configs).Limits()
-	return log.ExpiredBelow(limitMs, limitBytes, now)
+	limits := &commitlog.Config{Delete: log.Config().Delete, RetentionMs: limitMs, RetentionBytes: limitBytes}
+	start, _ := log.ExpiredUnder(limits, now) // a segment whose timestamp cannot be read is kept
+	return start
 }
 
 // mayHaveExpired reports whether the source's retention explains that it lacks the records after the end of a copy.

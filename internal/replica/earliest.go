@@ -99,7 +99,11 @@ func (p *Partition) reviewEarliest() {
 // consumerOffsets returns o with the log start offset that consumers see: the last result of EarliestOffset, or the end
 // of the hidden records. It costs an ordinary log two loads.
 func (p *Partition) consumerOffsets(o *commitlog.Offsets) *commitlog.Offsets {
-	earliest := max(p.skipsBelow.Load(), p.HiddenBelow())
+	return startingAt(o, max(p.skipsBelow.Load(), p.HiddenBelow()))
+}
+
+// startingAt returns o with a log start offset of at least earliest, but not above the high watermark. o may be nil.
+func startingAt(o *commitlog.Offsets, earliest int64) *commitlog.Offsets {
 	if earliest == 0 || o == nil || earliest <= o.LogStart {
 		return o
 	}

@@ -370,7 +370,7 @@ func (p *Partition) fetch(f *FetchPartition, req *FetchRequest, maxBytes int, fi
 		First:     first,
 	})
 	if req.Backup {
-		r.Read.Offsets = p.withoutHidden(r.Read.Offsets)
+		r.Read.Offsets = startingAt(r.Read.Offsets, p.HiddenBelow()) // but not after missing oldest segments
 	}
 	if r.Err != nil && req.Follower != nil {
 		// A follower skips the offsets that no replica has. Otherwise it could never rejoin the ISR.

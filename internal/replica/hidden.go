@@ -68,17 +68,6 @@ func EndOfHidden(log *commitlog.Log, h *undeletestate.Hidden) int64 {
 	return max(endBefore(epochs, h.Epoch+1, end), 0)
 }
 
-// withoutHidden returns o with a log start offset after the hidden records.
-func (p *Partition) withoutHidden(o *commitlog.Offsets) *commitlog.Offsets {
-	hidden := p.HiddenBelow()
-	if o == nil || hidden <= o.LogStart {
-		return o
-	}
-	raised := *o
-	raised.LogStart = min(hidden, o.HighWatermark)
-	return &raised
-}
-
 // hiddenFrom returns the offset at which a lookup begins, or 0. Brokers and mirrors see the log's own start offset, so
 // that it never goes back for them.
 func (p *Partition) hiddenFrom(q Lookup) int64 {

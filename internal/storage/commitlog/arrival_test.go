@@ -154,10 +154,9 @@ func TestSuspectClockStopsOnlyTimeLimits(t *testing.T) {
 		wantStartAfterRetention(t, l, "with a suspect clock", 1)
 		under, err := l.ExpiredUnder(&o.Config, time.Now())
 		must(t, err)
-		below := l.ExpiredBelow(1, -1, time.Now())
 		l.ExpireProducers(time.Now())
-		if l.NumProducers() != 1 || under != 0 || below != 0 || l.HasStayed(time.Now()) {
-			t.Errorf("got %d producers, and the predictions %d and %d", l.NumProducers(), under, below)
+		if l.NumProducers() != 1 || under != 0 || l.HasStayed(time.Now()) {
+			t.Errorf("got %d producers, and the prediction %d", l.NumProducers(), under)
 		}
 		suspect = false
 		wantStartAfterRetention(t, l, "after the correction", 2)

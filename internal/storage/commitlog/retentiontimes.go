@@ -168,16 +168,3 @@ func (l *Log) ExpiredUnder(c *Config, now time.Time) (int64, error) {
 	}
 	return infos[count-1].end, nil
 }
-
-// ExpiredBelow returns the end of the segments that other values of retention.ms and retention.bytes would delete. It
-// returns 0 if there are none, or if a timestamp cannot be read.
-func (l *Log) ExpiredBelow(retentionMs, retentionBytes int64, now time.Time) int64 {
-	o := l.offsets.Load()
-	c := l.limitsInEffect(&Config{Delete: l.config.Load().Delete, RetentionMs: retentionMs, RetentionBytes: retentionBytes})
-	infos, err := o.retentionInfosWith(c, now, o.retentionTimestamp)
-	count, _ := expired(infos, c, o.LogStart, o.HighWatermark, now)
-	if err != nil || count == 0 {
-		return 0
-	}
-	return infos[count-1].end
-}
