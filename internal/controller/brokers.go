@@ -8,7 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
@@ -231,7 +233,7 @@ func (s *partitionChanges) afterStandaloneRestart(
 }
 
 func checkRegistration(img *metadata.Image, r Registration) error {
-	if err := checkMirrorSupport(img, r); err != nil {
+	if err := cmp.Or(checkRelease(r), checkMirrorSupport(img, r)); err != nil {
 		return err
 	}
 	switch {
@@ -255,6 +257,19 @@ func checkRegistration(img *metadata.Image, r Registration) error {
 		seen[dir] = true
 	}
 	return checkForeignDirs(img, r, seen)
+}
+
+// checkRelease rejects a gregor broker that is older than the previous release, as far as a registration shows that
+// (docs/decisions/0071). Only gregor announces settings, and every release since 0.5 supports drills.
+func checkRelease(r Registration) error {
+	isGregor := slices.ContainsFunc(r.Features, func(f metadata.BrokerFeature) bool {
+		return strings.HasPrefix(f.Name, extension.SettingFeaturePrefix)
+	})
+	if isGregor && !mirrorstate.SupportsDrills(r.Features) {
+		return reject(UnsupportedVersion,
+			"broker %d runs a gregor release before 0.6, which cannot be in one cluster with this release; upgrade it", r.ID)
+	}
+	return nil
 }
 
 // checkFeatures rejects a broker that does not support the cluster's feature levels.

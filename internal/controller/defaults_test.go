@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -300,7 +301,7 @@ func featuresOf(set map[string]int) []metadata.BrokerFeature {
 		offsetsFactorKey: 3, transactionFactorKey: 3, transactionMinISRKey: 2, shareFactorKey: 3, shareMinISRKey: 2, minISRKey: 1,
 	}
 	return slices.Concat(
-		metadata.BrokerFeatures(),
+		append(metadata.BrokerFeatures(), mirrorstate.Announce()),
 		AnnouncedSettings(func(key string) int { return cmp.Or(set[key], defaults[key]) }),
 		AnnouncedChoices(func(key string) int { return set[key] }),
 	)

@@ -132,7 +132,7 @@ func TestReleasedBytes(t *testing.T) {
 	}
 	h, err := quorum.ParseHello(released(t, "hello.bin"))
 	from, to := quorum.Identity{NodeID: 2, DirectoryID: uuid.UUID{3}}, quorum.Identity{NodeID: 4, DirectoryID: uuid.UUID{5}}
-	if err != nil || h.ClusterID != "s1" || h.From != from || h.To != to || !strings.Contains(fmt.Sprintf("%+v", h), "offset:6 index:7") {
+	if err != nil || h.ClusterID != "s1" || h.From != from || h.To != to {
 		t.Errorf("hello.bin: got %+v, %v", h, err)
 	}
 }

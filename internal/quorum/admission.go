@@ -39,11 +39,14 @@ const (
 
 // Admit waits until this node may call Start. A controller waits while a cluster with another history runs at the
 // controllers' addresses, or while this node would lead alone although it lacks committed metadata. It fails if this
-// node is a copy of a node of a running cluster. It does not change the metadata log. brokerAddress is the advertised
-// host:port of the inter-broker listener, if there is one.
+// node is a copy of a node of a running cluster, or if the cluster runs a release that is too old. It does not change
+// the metadata log. brokerAddress is the advertised host:port of the inter-broker listener, if there is one.
 func (q *Quorum) Admit(ctx context.Context, brokerAddress string) error {
 	if q.mode == mode.Observer {
-		return q.checkNotCopiedAway(ctx, brokerAddress)
+		if err := q.checkNotCopiedAway(ctx, brokerAddress); err != nil {
+			return err
+		}
+		return q.checkControllerReleases(ctx)
 	}
 	if !q.mode.Controller() {
 		return nil
@@ -69,6 +72,9 @@ func (q *Quorum) Admit(ctx context.Context, brokerAddress string) error {
 				q.opts.Dir, q.identity(), others[original].address)
 		}
 		if err := q.checkNotCopiedAway(ctx, brokerAddress); err != nil {
+			return err
+		}
+		if err := q.checkNeighborReleases(others); err != nil {
 			return err
 		}
 		q.review(others)
@@ -139,7 +145,7 @@ func (q *Quorum) review(others []neighbor) {
 
 // leads reports whether the neighbor has a leader from which a log with the given summary and end can simply continue.
 func (n neighbor) leads(own lineage.Summary, end lineage.Position) bool {
-	if n.facts == nil || !n.facts.HasLeader || lineage.Compare(own, n.facts.Summary) != nil {
+	if !n.facts.HasLeader || lineage.Compare(own, n.facts.Summary) != nil {
 		return false
 	}
 	// After a recovery, the leader's log need not continue this one, unless this one is empty.
@@ -231,7 +237,7 @@ func (q *Quorum) findSplit() {
 	var split *problem.Problem
 	for _, n := range q.neighbors(q.link.life, q.neighborAddresses()) {
 		foreign := q.checkHistory(Identity{NodeID: n.node}, n.facts) != nil
-		sameClusterID := n.facts != nil && n.facts.Summary.ClusterID == q.opts.ClusterID
+		sameClusterID := n.facts.Summary.ClusterID == q.opts.ClusterID
 		if foreign && n.facts.HasLeader {
 			cause := fmt.Sprintf("two clusters are running with the same cluster ID: the controller at %s belongs to the other one",
 				n.address)

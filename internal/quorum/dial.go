@@ -56,10 +56,13 @@ func (q *Quorum) handshakeWithFacts(ctx context.Context, address string, to Iden
 	// A deadline in the past interrupts the exchange when ctx ends.
 	stop := context.AfterFunc(ctx, func() { nc.SetDeadline(time.Unix(1, 0)) })
 	own := q.Facts()
-	hello := Hello{ClusterID: q.opts.ClusterID, From: q.identity(), To: to, anchor: q.anchor(), Facts: own}
+	hello := Hello{ClusterID: q.opts.ClusterID, From: q.identity(), To: to, Facts: own}
 	facts, err := exchange(nc, hello)
 	if !stop() && err == nil {
 		err = ctx.Err() // the connection has that deadline now, so it is unusable
+	}
+	if err == nil {
+		err = q.checkRelease(to, facts)
 	}
 	// Two rejections are not logged here: checkHistory logs a conflict, and this node's empty log is no error.
 	if facts == nil || lineage.Follow(facts.Summary, own.Summary) == nil {
@@ -70,8 +73,6 @@ func (q *Quorum) handshakeWithFacts(ctx context.Context, address string, to Iden
 		nc.Close()
 		return nil, nil, err
 	}
-	// A voter that sends no Facts runs a release without positions (see positionPreVote).
-	q.byIndex.Store(metalog.AddressOf(to.NodeID), facts == nil)
 	return q.Recheck(nc, to, facts), facts, nil
 }
 
@@ -95,38 +96,13 @@ func (q *Quorum) identity() Identity {
 // Start.
 func (q *Quorum) IdentifyDirectory(id uuid.UUID) { q.opts.peers.DirectoryID = id }
 
-// anchor returns the end offset and index of the newest snapshot, which covers only committed batches.
-func (q *Quorum) anchor() anchorAt {
-	s := q.snapshots.Newest()
-	return anchorAt{offset: s.End.Offset, index: int64(s.Index)}
-}
-
 // CheckHello validates the Hello of another voter. If it returns nil, the caller sends the response (see
 // AppendHelloResponse) and passes the connection to ServeVoter.
 func (q *Quorum) CheckHello(h Hello) error {
 	if q.link == nil {
 		return fmt.Errorf("node %d is not a controller of a multi-node quorum", q.opts.NodeID)
 	}
-	if err := cmp.Or(q.checkCaller(h), h.check(q.opts.ClusterID, q.identity())); err != nil {
-		return err
-	}
-	if h.Facts != nil {
-		return nil // only earlier releases need the same raft indexes
-	}
-	return q.checkNumbering(h)
-}
-
-// checkNumbering rejects a voter that has assigned other raft indexes to the same committed batches, because raft would
-// confuse their entries.
-func (q *Quorum) checkNumbering(h Hello) error {
-	index, err := q.log.IndexBefore(h.anchor.offset)
-	// Only a batch that both voters have committed can be compared, because uncommitted entries may still be truncated.
-	committedHere := err == nil && index <= q.raft.AppliedIndex()
-	if !committedHere || int64(index) == h.anchor.index {
-		return nil
-	}
-	return fmt.Errorf("the batch that ends at offset %d has raft index %d here but %d on node %d; the metadata logs of all voters must be replicas of the same log",
-		h.anchor.offset, index, h.anchor.index, h.From.NodeID)
+	return cmp.Or(q.checkCaller(h), h.check(q.opts.ClusterID, q.identity()))
 }
 
 // ServeVoter passes a connection to raft after CheckHello has accepted it. It returns when the connection ends, ctx

@@ -226,8 +226,7 @@ func (f *Bootstrap) Discover(ctx context.Context, addresses []string) ([]Voter, 
 // or give it the wrong address.
 const staleAddressMax = 2 * time.Minute
 
-// identityFormat has the node id, whether the node has metadata, and its advertised address. Earlier releases omit the
-// address.
+// identityFormat has the node id, whether the node has metadata, and its advertised address.
 const identityFormat = "%d %t %s"
 
 // A discoveryRound is the result of one request to each controller.
@@ -252,7 +251,7 @@ func (f *Bootstrap) discoverOnce(ctx context.Context, addresses []string) (r dis
 		v := Voter{Address: addresses[i]}
 		var has bool
 		var advertised string
-		// Two fields are enough, because earlier releases omit the address.
+		// Two fields are enough to get to Admit, which reports a release that is too old to send more.
 		if n, err := fmt.Sscanf(response, identityFormat, &v.ID, &has, &advertised); n < 2 || errs[i] != nil {
 			r.unreachable = append(r.unreachable, fmt.Errorf("%s: %w", v.Address, cmp.Or(errs[i], err)))
 			continue

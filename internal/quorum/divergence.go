@@ -102,7 +102,7 @@ func (q *Quorum) screenLeader(r *raft.AppendEntriesRequest) error {
 	//lint:ignore SA1019 raft no longer reads this field, so it carries gregor's position
 	ancestry := ancestryIn(r.Leader)
 	recovered := q.recoveredAt()
-	// A heartbeat has no ancestry, and neither have the requests of earlier releases.
+	// A heartbeat has no ancestry.
 	lacksRecovery := len(ancestry) > 0 && ancestry.Since(recovered)[0].Epoch < recovered
 	beforeNextRecovery := r.Term < uint64(metadata.RecoveryEpoch(recovered))
 	switch {

@@ -9,9 +9,9 @@ import (
 )
 
 // Facts is what a controller tells another one about itself, in both directions of a Hello and in the response to an
-// IdentityKey request. It is JSON, so it can gain fields. A nil *Facts stands for a release that sends none.
+// IdentityKey request. It is JSON, so it can gain fields. A nil *Facts stands for a node that has sent none.
 //
-// A request has its Facts in the client ID, after factsPrefix, because earlier releases reject a longer body. The
+// A request has its Facts in the client ID, after factsPrefix, because the body has a fixed length. The
 // response has Facts after its string, but only if the request had that prefix.
 type Facts struct {
 	Summary   lineage.Summary `json:"claim"`
@@ -20,7 +20,7 @@ type Facts struct {
 	Started   bool            `json:"started"`   // the node takes part in the quorum
 	HasLeader bool            `json:"hasLeader"` // the node is the leader or follows one
 
-	Addresses []string `json:"addresses,omitempty"` // of all controller listeners; earlier releases send none
+	Addresses []string `json:"addresses,omitempty"` // of all controller listeners
 
 	Process string  `json:"process,omitempty"` // random for each startup; lets a node recognize itself
 	Branch  *Branch `json:"branch,omitempty"`  // nil without a leader

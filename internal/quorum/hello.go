@@ -23,26 +23,19 @@ const (
 	IdentityKey = extension.IdentityKey
 )
 
-// A Hello is the handshake that opens a connection between two voters. It names the cluster, the sender, the expected
-// receiver, and how the sender numbers its log. It is the body of a Kafka request, so that it passes through the
-// listener's TLS, SASL and authorization. After the handshake the connection carries raft's protocol.
+// A Hello is the handshake that opens a connection between two voters. It names the cluster, the sender and the expected
+// receiver. It is the body of a Kafka request, so that it passes through the listener's TLS, SASL and authorization.
+// After the handshake the connection carries raft's protocol.
 //
 //	cluster id        string, in Kafka's encoding
 //	from, to          node id (int32) and metadata directory id (16 bytes, zero if unknown)
-//	anchor            end offset and raft index (int64 each) of a committed batch
+//	padding           16 bytes that are ignored; release 0.6 requires them
 //
 // The response is a string with the reason for a rejection, or the empty string on success.
 type Hello struct {
 	ClusterID string
 	From, To  Identity
-	anchor    anchorAt
 	Facts     *Facts // travels outside the body; see RequestFacts
-}
-
-// An anchorAt is the raft index of the entry that ends at an offset.
-type anchorAt struct {
-	offset int64
-	index  int64
 }
 
 var errHello = errors.New("malformed voter handshake")
@@ -62,12 +55,13 @@ func (h Hello) appendTo(b []byte) []byte {
 		b = binary.BigEndian.AppendUint32(b, uint32(replica.NodeID))
 		b = append(b, replica.DirectoryID[:]...)
 	}
-	b = binary.BigEndian.AppendUint64(b, uint64(h.anchor.offset))
-	return binary.BigEndian.AppendUint64(b, uint64(h.anchor.index))
+	return append(b, make([]byte, helloPadding)...)
 }
 
-// helloTail is the size of the body after the cluster id.
-const helloTail = 2*(4+16) + 2*8
+const (
+	helloPadding = 16
+	helloTail    = 2*(4+16) + helloPadding // the size of the body after the cluster id
+)
 
 // ParseHello reads the body of a request.
 func ParseHello(body []byte) (h Hello, err error) {
@@ -86,8 +80,6 @@ func ParseHello(body []byte) (h Hello, err error) {
 		copy(replica.DirectoryID[:], body[4:])
 		body = body[4+16:]
 	}
-	h.anchor.offset = int64(binary.BigEndian.Uint64(body))
-	h.anchor.index = int64(binary.BigEndian.Uint64(body[8:]))
 	return h, nil
 }
 

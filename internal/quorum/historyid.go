@@ -26,9 +26,9 @@ type historyState struct {
 	conflict atomic.Pointer[conflict]
 }
 
-// A conflict is a contact with a node of another history.
+// A conflict is a contact with a node of another history, or of a release that is too old.
 type conflict struct {
-	err        error
+	problem    problem.Problem
 	at, logged time.Time
 }
 
@@ -124,8 +124,8 @@ func (q *Quorum) VerifyPeer(address string, encoded []byte) error {
 // checkCaller returns an error unless this voter may accept raft requests from the sender of a Hello. A voter without
 // metadata applies the rules of the cluster that it has seen, so that it does not vote for a new one.
 func (q *Quorum) checkCaller(h Hello) error {
-	if h.Facts == nil {
-		return nil // an earlier release, which is accepted by its cluster ID
+	if err := q.checkRelease(h.From, h.Facts); err != nil {
+		return err
 	}
 	if q.isCopy(q.link.life, h.From, h.Facts.Address) {
 		return fmt.Errorf("%v is already running, so the node at %s has a copy of its directory; stop that node; "+copyRemedy,
@@ -159,26 +159,29 @@ func (q *Quorum) reportConflict(node string, err error) error {
 	if !errors.Is(err, lineage.ErrForeign) {
 		return err
 	}
-	c := &conflict{err: err, at: time.Now(), logged: time.Now()}
+	p := problem.ForeignVolume.New(err.Error(), foreignRemedy)
+	q.keepConflict("this node and another one have the volumes of different clusters", p)
+	return err
+}
+
+// keepConflict keeps p for HistoryProblems, and logs it at most once in conflictLifetime.
+func (q *Quorum) keepConflict(message string, p problem.Problem) {
+	c := &conflict{problem: p, at: time.Now(), logged: time.Now()}
 	last := q.history.conflict.Load()
 	if last != nil && time.Since(last.logged) < conflictLifetime {
 		c.logged = last.logged
 	} else {
-		q.opts.Logger.Error("this node and another one have the volumes of different clusters",
-			"err", err,
-			"remedy", foreignRemedy,
-		)
+		q.opts.Logger.Error(message, "err", p.Cause, "remedy", p.Remedy)
 	}
 	q.history.conflict.Store(c)
-	return err
 }
 
 const copyRemedy = `to run copies of all disks as a separate cluster, set gregor.copy.name; see "Staging copy" in docs/cluster.md`
 
 const foreignRemedy = `give the node that has the wrong volume its own volume or an empty one, or the same gregor.copy.name as the others; see "Volume of another cluster" in docs/recovery.md`
 
-// HistoryProblems says why this controller is held back, or else which foreign node this node has recently rejected. It
-// may be called before Start, and never waits.
+// HistoryProblems says why this controller is held back, or else which node this node has recently rejected. It may
+// be called before Start, and never waits.
 func (q *Quorum) HistoryProblems() []problem.Problem {
 	if held, ok := errors.AsType[*problem.Failure](q.heldBack()); ok {
 		return []problem.Problem{held.Problem}
@@ -187,15 +190,12 @@ func (q *Quorum) HistoryProblems() []problem.Problem {
 	if c == nil || time.Since(c.at) > conflictLifetime {
 		return nil
 	}
-	return []problem.Problem{problem.ForeignVolume.New(c.err.Error(), foreignRemedy)}
+	return []problem.Problem{c.problem}
 }
 
 // Recheck returns a connection between voters that fails if this node, which has no history ID yet, later receives
 // another one than the peer had in the handshake.
 func (q *Quorum) Recheck(nc net.Conn, peer Identity, f *Facts) net.Conn {
-	if f == nil {
-		return nc
-	}
 	return &recheckedConn{Conn: nc, q: q, peer: peer, facts: f}
 }
 

@@ -99,7 +99,6 @@ func TestVoterChecksHistory(t *testing.T) {
 
 		c.awaitSame(c.leader())
 		f(nodes[2].q.Facts(), nil)
-		f(nil, nil) // an earlier release
 		f(foreign, lineage.ErrForeign)
 		f(&Facts{Summary: lineage.Summary{ClusterID: q.opts.ClusterID}}, lineage.ErrUnformed)
 		go far.Write([]byte{1})
@@ -109,7 +108,7 @@ func TestVoterChecksHistory(t *testing.T) {
 	})
 }
 
-// An earlier release rejects a response that continues after its string.
+// A sender without Facts expects nothing after the string, and must still be able to read why it is rejected.
 func TestFactsOnlyOnRequest(t *testing.T) {
 	facts, err := RequestFacts("gregor-voter")
 	response := AppendFacts(nil, "gregor-voter", new(Facts))

@@ -262,8 +262,7 @@ func TestLeadershipIsHandedOver(t *testing.T) {
 	})
 }
 
-// CheckHello rejects, with a reason, a node of another cluster, a reformatted disk, a second node with the same id, and
-// a log with other indexes.
+// CheckHello rejects, with a reason, a node of another cluster, a reformatted disk, and a second node with the same id.
 func TestCheckHello(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c, nodes := newLinked(t, 1, 2, 3)
@@ -272,10 +271,8 @@ func TestCheckHello(t *testing.T) {
 			n.start(c)
 		}
 		leader := c.leader()
-		c.createTopics(leader, 0, 200)
-		c.await("a snapshot", func() bool { return c.nodes[leader].q.anchor().index > 0 })
 		q := c.nodes[leader].q
-		good := Hello{ClusterID: q.opts.ClusterID, From: Identity{NodeID: leader%3 + 1}, To: q.identity(), anchor: q.anchor()}
+		good := Hello{ClusterID: q.opts.ClusterID, From: Identity{NodeID: leader%3 + 1}, To: q.identity(), Facts: q.Facts()}
 		f := func(want string, change func(*Hello)) {
 			t.Helper()
 			h := good
@@ -291,9 +288,6 @@ func TestCheckHello(t *testing.T) {
 		f("expected node 9", func(h *Hello) { h.To.NodeID = 9 })
 		f("expected node", func(h *Hello) { h.To.DirectoryID = directoryOf(9) })
 		f("two nodes have node.id", func(h *Hello) { h.From = q.identity() })
-		f("must be replicas of the same log", func(h *Hello) { h.anchor.index++ })
-		f("", func(h *Hello) { h.anchor = anchorAt{offset: 1 << 40, index: 7} })
-		f("", func(h *Hello) { h.anchor = anchorAt{} }) // a log without a snapshot
 	})
 }
 
@@ -384,7 +378,7 @@ func TestLinkCloses(t *testing.T) {
 }
 
 func TestParseHello(t *testing.T) {
-	want := Hello{ClusterID: "abc", From: Identity{NodeID: 1, DirectoryID: directoryOf(1)}, To: Identity{NodeID: 2, DirectoryID: directoryOf(2)}, anchor: anchorAt{300, 4}}
+	want := Hello{ClusterID: "abc", From: Identity{NodeID: 1, DirectoryID: directoryOf(1)}, To: Identity{NodeID: 2, DirectoryID: directoryOf(2)}}
 	body := want.appendTo(nil)
 	if got, err := ParseHello(body); err != nil || got != want {
 		t.Errorf("%+v, %v", got, err)

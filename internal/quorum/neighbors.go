@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -13,16 +14,13 @@ type neighbor struct {
 	address     string
 	node        int32
 	hasMetadata bool
-	facts       *Facts
+	tooOld      bool
+	facts       *Facts // never nil
 }
 
-// summary returns the neighbor's summary. known is false if it has metadata and has not described it. An earlier
-// release describes none, which matters only if this node has a log to compare.
-func (n neighbor) summary(clusterID string, emptyLog bool) (_ lineage.Summary, known bool) {
-	switch {
-	case n.facts == nil && emptyLog:
-		return lineage.Summary{ClusterID: clusterID, Formed: n.hasMetadata}, true
-	case n.facts != nil && n.facts.Summary.ClusterID != "": // the Facts are empty until the node has read its log
+// summary returns the neighbor's summary. known is false if it has metadata and has not described it.
+func (n neighbor) summary(clusterID string) (_ lineage.Summary, known bool) {
+	if n.facts.Summary.ClusterID != "" { // the Facts are empty until the node has read its log
 		return n.facts.Summary, true
 	}
 	return lineage.Summary{ClusterID: clusterID}, !n.hasMetadata
@@ -30,8 +28,7 @@ func (n neighbor) summary(clusterID string, emptyLog bool) (_ lineage.Summary, k
 
 // runsAs reports whether the neighbor takes part in the quorum with the given node id and directory id.
 func (n neighbor) runsAs(id Identity) bool {
-	started := n.facts != nil && n.facts.Started
-	return started && n.node == id.NodeID && n.facts.Directory == id.DirectoryID.String()
+	return n.facts.Started && n.node == id.NodeID && n.facts.Directory == id.DirectoryID.String()
 }
 
 // neighbors requests the Facts of the controllers at the given addresses, and returns those that respond in time. Once
@@ -54,8 +51,7 @@ func (q *Quorum) neighbors(ctx context.Context, addresses []string) (list []neig
 			continue
 		}
 		list = append(list, *n)
-		hasLeader := n.facts != nil && n.facts.HasLeader
-		if hasLeader && lineage.Follow(q.Summary(), n.facts.Summary) == nil {
+		if n.facts.HasLeader && lineage.Follow(q.Summary(), n.facts.Summary) == nil {
 			deadline.Reset(stragglerWait)
 		}
 	}
@@ -90,7 +86,7 @@ func (q *Quorum) IsRunning(ctx context.Context, voter VoterInfo) bool {
 // requestNeighbor returns nil if no gregor controller responds at address.
 func (f *Bootstrap) requestNeighbor(ctx context.Context, address string) *neighbor {
 	response, facts, err := f.requestWithFacts(ctx, address, IdentityKey)
-	n := &neighbor{address: address, facts: facts}
+	n := &neighbor{address: address, tooOld: isTooOld(facts), facts: cmp.Or(facts, new(Facts))}
 	fields, _ := fmt.Sscanf(response, identityFormat, &n.node, &n.hasMetadata, new(string))
 	if err != nil || fields < 2 {
 		return nil

@@ -339,7 +339,7 @@ func (t *networkTransport) sendPreVote(
 	resp *raft.RequestPreVoteResponse,
 ) error {
 	return retryStale(func() error {
-		req := t.q.positionPreVote(target, *args)
+		req := t.q.positionPreVote(*args)
 		return t.NetworkTransport.RequestPreVote(raft.ServerID(target), target, req, resp)
 	})
 }

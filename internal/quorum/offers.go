@@ -128,7 +128,7 @@ func (q *Quorum) reachesItself() bool {
 		return false
 	}
 	found := q.neighbors(q.link.life, []string{address})
-	return len(found) > 0 && found[0].facts != nil && found[0].facts.Process == q.network.offers.process
+	return len(found) > 0 && found[0].facts.Process == q.network.offers.process
 }
 
 // hearsLeaderDirectly reports whether nothing suggests that this voter is unreachable.
@@ -255,7 +255,6 @@ func (q *Quorum) holdOffer(ctx context.Context, c *linkConn) {
 	var use chan<- net.Conn // while it is nil, the select below cannot pass the offer on
 	if o.areNeeded(id) {
 		use = o.from(id)
-		q.byIndex.Store(metalog.AddressOf(id), false) // every release that makes offers sends Facts
 	}
 	select {
 	case use <- c:

@@ -23,8 +23,6 @@ import (
 //	InstallSnapshotRequest.Leader  the end of the snapshot
 //	RequestVoteRequest.Candidate   the end of the candidate's log
 //	RequestPreVoteRequest.Addr     the same
-//
-// raft reads only the last of these fields, so the others are also sent to releases that do not know positions.
 
 const (
 	positionSeparator = '@'
@@ -130,15 +128,8 @@ func (q *Quorum) positionVote(req raft.RequestVoteRequest) *raft.RequestVoteRequ
 	return &req
 }
 
-// positionPreVote returns a copy of a request, with its position unless the last handshake showed that the voter would
-// take it for a part of the address. A wrong guess affects only that one pre-vote, which changes no state.
-func (q *Quorum) positionPreVote(
-	target raft.ServerAddress,
-	req raft.RequestPreVoteRequest,
-) *raft.RequestPreVoteRequest {
-	if byIndex, known := q.byIndex.Load(target); known && byIndex.(bool) {
-		return &req
-	}
+// positionPreVote returns a copy of a request, with its position.
+func (q *Quorum) positionPreVote(req raft.RequestPreVoteRequest) *raft.RequestPreVoteRequest {
 	req.Addr = joinPosition(req.Addr, q.candidatePosition(req.LastLogIndex, req.LastLogTerm))
 	return &req
 }

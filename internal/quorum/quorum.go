@@ -69,7 +69,6 @@ type Quorum struct {
 
 	leaderHint  atomic.Pointer[LeaderAndEpoch] // see SetLeaderHint
 	rejections  sync.Map                       // node id to the last reason for which that voter rejected a Hello
-	byIndex     sync.Map                       // raft address to whether that voter runs a release without positions
 	heartbeat   atomic.Pointer[time.Time]      // see IsActiveVoter
 	newLeaders  broadcast                      // woken when the announced epoch increases
 	moves       sync.Map                       // from a move to the new address

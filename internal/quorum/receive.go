@@ -135,15 +135,6 @@ func (t *networkTransport) deliver(rpc raft.RPC) error {
 	}
 }
 
-// skipSnapshotted removes the entries that this node's snapshot contains from a request. A leader sends them again
-// when a response was lost, and raft would reject them forever. They are committed, so every leader has the same.
-func (q *Quorum) skipSnapshotted(r *raft.AppendEntriesRequest) {
-	if s := q.snapshots.Newest(); r.PrevLogEntry < s.Index && !isHeartbeat(r) {
-		r.Entries = r.Entries[min(s.Index-r.PrevLogEntry, uint64(len(r.Entries))):]
-		r.PrevLogEntry, r.PrevLogTerm = s.Index, uint64(s.End.Epoch)
-	}
-}
-
 // receiveSnapshot has raft install the leader's snapshot, and responds. It never runs while this node takes its own
 // snapshot, which raft does on another goroutine: raft would treat whichever finishes last as the newest, and vote
 // accordingly.

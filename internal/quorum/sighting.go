@@ -71,8 +71,8 @@ func nextSighting(own lineage.Summary, end lineage.Position, last *sighting, oth
 	var anyForeign bool // a controller of another history has responded
 	var replaced bool   // a controller that is not foreign responds at the address of last
 	for _, n := range others {
-		summary, known := n.summary(own.ClusterID, end.Offset == 0)
-		hasLeader := n.facts != nil && n.facts.HasLeader
+		summary, known := n.summary(own.ClusterID)
+		hasLeader := n.facts.HasLeader
 		newestSoFar := ahead == nil || ahead.Summary.Committed.Before(summary.Committed)
 		switch {
 		case !known: // there is nothing to compare

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"errors"
 	"fmt"
 	"math"
 
@@ -10,8 +11,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
 
+var errNoPosition = errors.New("the request names its entries only by the sender's raft indexes")
+
 // translate replaces the sender's indexes in a request with this voter's, using the position in it (see position.go).
-// A request without a position comes from an earlier release, whose numbering the handshake has compared.
 //
 // raft may still be processing the previous request. That is safe, because an index and a term identify one entry for
 // as long as no snapshot is installed, and raft compares both again.
@@ -22,9 +24,11 @@ func (t *networkTransport) translate(rpc *raft.RPC) error {
 	case *raft.AppendEntriesRequest:
 		//lint:ignore SA1019 raft no longer reads this field, so it carries gregor's position
 		_, prev, ok := splitPosition(r.Leader)
-		if !ok {
-			q.skipSnapshotted(r)
+		if !ok && isHeartbeat(r) {
 			return nil
+		}
+		if !ok {
+			return errNoPosition
 		}
 		// While a snapshot is installed, the numbering may change, and the request is rejected below.
 		if !installing && !q.translateAppend(r, prev) {
@@ -56,8 +60,9 @@ func (q *Quorum) indexOf(at OffsetAndEpoch) (index uint64, ok bool) {
 	return s.Index, s.End == at
 }
 
-// translateAppend renumbers a request whose entries follow prev. Like skipSnapshotted, it drops the entries that the
-// snapshot covers. If this log lacks prev, it returns false and leaves a request that raft rejects.
+// translateAppend renumbers a request whose entries follow prev. It drops the entries that the snapshot covers, which a
+// leader sends again when a response was lost, and which raft would reject forever. If this log lacks prev, it returns
+// false and leaves a request that raft rejects.
 func (q *Quorum) translateAppend(r *raft.AppendEntriesRequest, prev OffsetAndEpoch) bool {
 	s := q.snapshots.Newest()
 	for prev.Offset < s.End.Offset && len(r.Entries) > 0 {
@@ -142,8 +147,8 @@ func (q *Quorum) candidateEntry(end OffsetAndEpoch) (index, term uint64) {
 
 // translateSnapshot gives the leader's snapshot an index on this voter. No other request may be in progress.
 //
-// The leader's index is kept if possible, so that voters with equal numberings stay compatible with earlier releases.
-// It must be above the index of every entry that is known to precede the snapshot's end. The end offset always is.
+// The leader's index is kept if it is above the index of every entry that is known to precede the snapshot's end. The
+// end offset always is.
 func (q *Quorum) translateSnapshot(r *raft.InstallSnapshotRequest) {
 	_, end, ok := splitPosition(r.Leader)
 	if !ok {

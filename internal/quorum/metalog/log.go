@@ -320,13 +320,7 @@ func (l *Log) Has(index, term uint64) bool {
 	return e != nil && uint64(e.epoch) == term
 }
 
-// IndexBefore returns the index of the entry that ends at offset.
-func (l *Log) IndexBefore(offset int64) (uint64, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.indexBeforeLocked(offset)
-}
-
+// indexBeforeLocked returns the index of the entry that ends at offset.
 func (l *Log) indexBeforeLocked(offset int64) (uint64, error) {
 	if offset == l.mu.firstBase {
 		return l.mu.firstIndex - 1, nil

@@ -27,8 +27,7 @@ type notice struct {
 	From      Peer     `json:"from"`
 	Problems  []string `json:"problems"`
 
-	// Details has the same problems in the same order. It is missing in the notices of earlier releases, and in those
-	// that would be too long with it.
+	// Details has the same problems in the same order. It is missing in a notice that would be too long with it.
 	Details []problem.Problem `json:"details,omitempty"`
 
 	received time.Time

@@ -87,11 +87,11 @@ var (
 	// What to do: Grant [the permissions](monitoring.md#probe-the-brokers) that the message names, or use the new password.
 	Unauthorized = define("unauthorized", Security, Warning)
 
-	// A node of another release has reported a problem without a known code.
+	// A node has reported a problem without its code, because its list of problems was too long.
 	//
 	// By itself: That depends on the cause.
 	//
-	// What to do: Follow the remedy in the message, and complete the [upgrade](upgrading.md).
+	// What to do: Follow the remedy in the message, or check the node's log.
 	Unclassified = define("unclassified", Metadata, Warning)
 )
 
@@ -173,6 +173,13 @@ var (
 	//
 	// What to do: Run `gregor health` against it, and check its connections to the controller listeners.
 	MetadataStale = define("metadata-stale", Membership, Warning)
+
+	// Another controller runs a release that is older than the previous one. This is a notice on the node that serves.
+	//
+	// By itself: The nodes reject that controller, so it does not vote and gets no metadata from them.
+	//
+	// What to do: Stop that node, and start it with this release. See [Upgrading](upgrading.md).
+	ReleaseTooOld = define("release-too-old", Membership, Error)
 
 	// Two nodes have volumes of different clusters. This is a notice on the node that serves.
 	//
