@@ -10,8 +10,7 @@ const BrokerReadTag = 10_303
 // or a backup. BrokerReadTag implies it. Such a client also gets placeholders, so its ListOffsets requests have the tag too.
 const KeepsCopyTag = 10_310
 
-// MirrorClientPrefix starts the default client ID of a mirror. It implies KeepsCopyTag,
-// which the mirrors of earlier releases do not send.
+// MirrorClientPrefix starts the default client ID of a mirror. It implies KeepsCopyTag, and tells a mirror from a backup.
 const MirrorClientPrefix = "gregor-mirror-"
 
 var _ = declare(Entry{

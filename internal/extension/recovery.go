@@ -1,6 +1,10 @@
 package extension
 
-import "github.com/gregor-kafka/gregor/internal/support/problem"
+import (
+	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/support/problem"
+)
 
 // What nodes exchange to detect that the quorum has lost metadata, and to rebuild it.
 const (
@@ -18,7 +22,7 @@ type NodeProblem struct {
 	Address string `json:"address"`
 	Text    string `json:"text"`
 
-	Detail *problem.Problem `json:"detail,omitempty"` // nil if the node or the controller runs an earlier release
+	Detail *problem.Problem `json:"detail,omitempty"` // nil if the node's list of problems was too long for it
 }
 
 const ancestryCodec = "for each epoch: the epoch (int32), its start offset (int64) and the checksum of its first batch (uint32)"
@@ -51,10 +55,16 @@ var _ = declare(
 	},
 )
 
-// Problem returns Detail, or else what Text says.
+// Problem returns Detail, or else what Text says. The two problems that decide about holds are recognized by their first
+// words.
 func (p NodeProblem) Problem() problem.Problem {
-	if p.Detail != nil {
+	switch {
+	case p.Detail != nil:
 		return *p.Detail
+	case strings.HasPrefix(p.Text, "stopped until a recovery"):
+		return problem.VotersLostMetadata.New(p.Text, "")
+	case strings.HasPrefix(p.Text, "data is set aside"):
+		return problem.RecordsSetAside.New(p.Text, "")
 	}
-	return problem.FromLine(p.Text)
+	return problem.Unclassified.New(p.Text, "")
 }

@@ -69,7 +69,7 @@ var _ = declare(
 	},
 	Entry{
 		Kind: Feature, In: "RegisterBrokerRecord", Name: ParkedOffsetsFeature, Codec: "level 1",
-		Purpose: "the broker reads record type 10902",
+		Purpose: "the broker reads record type 10902, which release 0.6 writes only if all brokers do",
 	},
 	Entry{
 		Kind: RecordType, In: "`__consumer_offsets`", Number: ParkedOffsetType,

@@ -71,7 +71,7 @@ func (l *link) readiness(ctx context.Context, pattern *regexp.Regexp, details bo
 
 // conclude adds to the merged status of a mirror what no single broker can tell, and sets Ready.
 func conclude(v *mirrorView, pattern *regexp.Regexp, s *mirroring.Mirror) {
-	for _, text := range s.Problems { // a broker that is silent or of an earlier release reports no risks
+	for _, text := range s.Problems { // a broker that is silent reports no risks
 		if !s.HasRisk(text) {
 			s.Risks = append(s.Risks, mirroring.Risk{Text: text})
 		}

@@ -43,14 +43,11 @@ func (r Retention) ShortenedBy(next Retention) (list []string) {
 	return list
 }
 
-// MarshalJSON returns an object with a member for each key. Earlier releases need the limits as JSON numbers.
+// MarshalJSON returns an object with a member for each key.
 func (r Retention) MarshalJSON() ([]byte, error) {
 	members := map[string]any{}
 	for key, value := range r.Configs {
 		members[key] = value
-		if k, known := config.Lookup(config.ScopeTopic, key); known && k.Type == config.TypeLong {
-			members[key] = json.Number(value)
-		}
 	}
 	if r.Tiered {
 		members[tieredKey] = true
@@ -58,7 +55,7 @@ func (r Retention) MarshalJSON() ([]byte, error) {
 	return json.Marshal(members)
 }
 
-// UnmarshalJSON is the inverse of MarshalJSON.
+// UnmarshalJSON is the inverse of MarshalJSON. Releases up to 0.6 have stored the limits as numbers.
 func (r *Retention) UnmarshalJSON(data []byte) error {
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.UseNumber()

@@ -8,7 +8,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 )
 
-// retention05 is the type with which gregor 0.5 reads and writes a Retention.
+// retention05 is the type with which gregor 0.5 has written a Retention.
 type retention05 struct {
 	Policy             string `json:"cleanup.policy"`
 	Ms                 int64  `json:"retention.ms"`
@@ -33,15 +33,11 @@ func TestRetentionKeepsItsFormat(t *testing.T) {
 	own := map[string]string{"retention.ms": "9223372036854775807", "remote.storage.enable": "true", "gregor.compaction.strategy.header": "7"}
 	current := RetentionOf(config.Default(), own)
 	var same, upgraded Retention
-	var old retention05
+	old := retention05{"delete", 1<<63 - 1, -1, 0, 86400000, true}
 	recode(t, current, &same)
-	recode(t, current, &old)
 	recode(t, old, &upgraded)
 	if !same.equal(current) {
 		t.Errorf("got %v, want %v", same, current)
-	}
-	if want := (retention05{"delete", 1<<63 - 1, -1, 0, 86400000, true}); old != want {
-		t.Errorf("0.5 reads %+v, want %+v", old, want)
 	}
 	want := []string{"retention.ms=9223372036854775807", "remote.storage.enable=true"}
 	if got := upgraded.ShortenedBy(RetentionOf(config.Default(), nil)); !slices.Equal(got, want) {

@@ -162,16 +162,13 @@ func CheckAddress(address string) error {
 	return nil
 }
 
-// errBareStatus is a failed response that no route has produced, such as the one for an unknown path.
-var errBareStatus = errors.New("broker returned HTTP status")
-
 // errorOf extracts the error from the body of a failed response.
 func errorOf(status int, text []byte) error {
 	var e errorResponse
 	if json.Unmarshal(text, &e) == nil && e.Error != "" {
 		return errors.New(e.Error)
 	}
-	return fmt.Errorf("%w %d: %s", errBareStatus, status, bytes.TrimSpace(text[:min(len(text), 200)]))
+	return fmt.Errorf("broker returned HTTP status %d: %s", status, bytes.TrimSpace(text[:min(len(text), 200)]))
 }
 
 func dialSocket(ctx context.Context, dir string) (net.Conn, error) {

@@ -95,9 +95,6 @@ func (d *Diagnostics) write(ctx context.Context, w io.Writer, q extension.Diagno
 // Diagnose returns one item of a node's diagnostics in gzip format. It needs the Unix socket.
 func (c *Client) Diagnose(ctx context.Context, q extension.DiagnosticsQuery) (item []byte, _ error) {
 	err := c.Post(ctx, diagnosticsPath, q, &item)
-	if errors.Is(err, errBareStatus) {
-		return nil, fmt.Errorf("the node runs an earlier gregor release: %w", err)
-	}
 	return item, err
 }
 

@@ -174,8 +174,8 @@ func (r *run) truncatedSince(ctx context.Context, earlier *archive.Manifest) (st
 	return "", nil
 }
 
-// possibleGroupLosses returns where a broker's problem may have cost the offsets of groups. Brokers of earlier releases
-// do not say which partitions are corrupt, so all of their corruption counts.
+// possibleGroupLosses returns where a broker's problem may have cost the offsets of groups. Corruption that names no
+// partition, such as that of a read-only broker's journal, may be anywhere.
 func possibleGroupLosses(p problem.Problem) []string {
 	if p.Kind == problem.CorruptData && len(p.Partitions) == 0 {
 		return []string{p.Cause}

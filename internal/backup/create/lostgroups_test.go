@@ -7,7 +7,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/problem"
 )
 
-func TestGroupLossesOfEarlierReleases(t *testing.T) {
+func TestPossibleGroupLosses(t *testing.T) {
 	f := func(p problem.Problem, possible []string) {
 		t.Helper()
 		if !slices.Equal(possibleGroupLosses(p), possible) {

@@ -121,7 +121,6 @@ type FeatureChange struct {
 // A FeaturePlan lists the changes that UpdateFeatures makes.
 type FeaturePlan struct {
 	Changes     []FeatureChange `json:"changes"` // sorted by name
-	Warnings    []string        `json:"warnings,omitempty"`
 	upgradeType int8
 }
 
@@ -142,9 +141,6 @@ func (c *Client) PlanFeatures(ctx context.Context, o FeatureOptions) (*FeaturePl
 		return nil, err
 	}
 	plan, err := planFeatures(features, o)
-	if err == nil {
-		err = c.checkFeatureAPIs(ctx, plan, o.Levels)
-	}
 	if err == nil {
 		err = c.validateFeatures(ctx, plan)
 	}
@@ -200,10 +196,7 @@ func planFeatures(features map[string]Feature, o FeatureOptions) (_ *FeaturePlan
 			level = max(f.MaxLevel, f.Level)
 		}
 		old, wanted := LevelName(name, f.Level), LevelName(name, level)
-		_, isRecent := featureAPI(name)
 		switch {
-		case !known && isRecent:
-			err = errors.Join(err, fmt.Errorf("%s cannot be changed, because a broker does not support it: upgrade all brokers first", name))
 		case !known:
 			err = errors.Join(err, fmt.Errorf("unknown feature %q: want one of %s", name, strings.Join(slices.Sorted(maps.Keys(features)), ", ")))
 		case level != f.Level && (level < f.MinLevel || level > f.MaxLevel):

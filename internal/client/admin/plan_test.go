@@ -85,7 +85,7 @@ func TestPlanDrain(t *testing.T) {
 	})
 }
 
-// Earlier releases report their problems only as text, and Apache Kafka reports only offline directories.
+// Apache Kafka reports only offline directories.
 func TestProblemsOfOtherBrokers(t *testing.T) {
 	f := func(resp *kmsg.DescribeLogDirsResponse, want string) {
 		t.Helper()

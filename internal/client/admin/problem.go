@@ -13,7 +13,7 @@ type Problem struct {
 	Node    *int32       `json:"node,omitempty"` // if it concerns one node
 	Message string       `json:"message"`        // the cause and, for most kinds, the remedy
 	Cause   string       `json:"cause"`
-	Remedy  string       `json:"remedy,omitempty"` // empty only if a broker of an earlier release has sent it as part of the cause
+	Remedy  string       `json:"remedy,omitempty"` // empty only if a node has sent it as part of the cause
 	Detail  string       `json:"detail,omitempty"` // the error of a failed request
 
 	// CausedBy is set if the problem is a consequence of the nearest one before it that is none itself.

@@ -174,7 +174,7 @@ func (c *Client) requireShareGroups(ctx context.Context) error {
 		return err
 	case !serves(versions, kmsg.ShareGroupHeartbeat):
 		return withMessage(kerr.UnsupportedVersion, "the broker does not serve share groups: upgrade all brokers, and then run \"gregor features upgrade share.version\"")
-	case featuresOf(versions)[shareFeature].Level == 0:
+	case featuresOf(versions)["share.version"].Level == 0:
 		return withMessage(kerr.UnsupportedVersion, "share groups are disabled in this cluster: enable them with \"gregor features upgrade share.version\"")
 	}
 	return nil

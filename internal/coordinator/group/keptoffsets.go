@@ -25,18 +25,14 @@ import (
 const moveRetry = 100 * time.Millisecond
 
 // A parking name is a prefix and the topic ID. Offsets with hiddenPrefix, which no topic name can have, get a record type that
-// Kafka skips, because its tools fail on offsets of an unknown topic. Release 0.4 finds only those with visiblePrefix.
+// Kafka skips, because its tools fail on offsets of an unknown topic. Releases up to 0.6 could store them with
+// visiblePrefix, from where they move when they are loaded.
 const (
 	hiddenPrefix  = "deleted:"
 	visiblePrefix = "__deleted_"
 )
 
-func parkingName(img *metadata.Image, id uuid.UUID) string {
-	if undeletestate.HidesOffsets(img) {
-		return hiddenPrefix + id.String()
-	}
-	return visiblePrefix + id.String()
-}
+func parkingName(id uuid.UUID) string { return hiddenPrefix + id.String() }
 
 // withParkingNames appends the names under which the offsets of a topic may be parked.
 func withParkingNames(names []string, id uuid.UUID) []string {
@@ -64,7 +60,7 @@ func homeOf(img *metadata.Image, name string, id uuid.UUID) string {
 	case t != nil:
 		return t.Name
 	}
-	return parkingName(img, id)
+	return parkingName(id)
 }
 
 // namesToMove returns the names under which a delta may leave offsets that must move.
@@ -74,11 +70,6 @@ func namesToMove(d *metadata.Delta) (names []string) {
 	}
 	for _, t := range d.DeletedTopics {
 		names = append(names, t.Name)
-	}
-	if len(d.Brokers) > 0 && d.Before != nil && undeletestate.HidesOffsets(d.Before) != undeletestate.HidesOffsets(d.After) {
-		for _, t := range undeletestate.Topics(d.After) {
-			names = withParkingNames(names, t.ID)
-		}
 	}
 	for _, c := range d.ChangedTopics {
 		if c.Old != nil && !undeletestate.Changed(d) { // a snapshot can show an undeleted topic as a changed one
@@ -268,7 +259,7 @@ func (s *Shard) planMove(img *metadata.Image, g *group, name string, o *offset, 
 	m := offsetMove{from: name, to: homeOf(img, name, id), partition: o.partition}
 	there := g.offsets.get(m.to, m.partition)
 	if there != nil && m.to != name && there.topicID != id && homeOf(img, m.to, there.topicID) != m.to {
-		m.to = parkingName(img, id)
+		m.to = parkingName(id)
 		if m.to == name {
 			return m, false
 		}

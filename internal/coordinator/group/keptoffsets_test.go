@@ -4,10 +4,8 @@ import (
 	"maps"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
-	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
@@ -27,7 +25,7 @@ func (h *harness) wantParked(t *testing.T, want int64) {
 	h.advance(0)
 	h.restart() // the log must have the move
 	stored := h.shard.groups["g"].offsets
-	if o := stored.get(parkingName(h.img, oldID), 0); len(stored) != 1 || o == nil || o.offset != want || o.topicID != oldID {
+	if o := stored.get(parkingName(oldID), 0); len(stored) != 1 || o == nil || o.offset != want || o.topicID != oldID {
 		t.Errorf("offsets under %v, parked %+v; want only the parked offset %d", slices.Collect(maps.Keys(stored)), o, want)
 	}
 }
@@ -42,27 +40,16 @@ func TestLoadParksOffsets(t *testing.T) {
 	}
 }
 
-// The offsets have the name that an earlier release knows for as long as one of its brokers is registered.
-func TestParkingNameFollowsTheBrokers(t *testing.T) {
+// Release 0.4 has parked offsets under a name that Kafka's tools fail on.
+func TestLoadHidesParkedOffsets(t *testing.T) {
 	h := newHarness()
 	h.setDeleted(t)
-	h.storeOffset(oldID, 7, -1)
-	h.advance(0)
-	features := undeletestate.Announce(time.Hour)
-	for _, c := range []struct {
-		features []metadata.BrokerFeature
-		want     keyType
-	}{{features[:1], keyOffset}, {features, keyParkedOffset}} {
-		img, d, err := h.img.Apply([]metadata.Record{&metadata.RegisterBrokerRecord{BrokerID: 2, Features: c.features}}, h.img.Offset+1, 1)
-		if err != nil {
-			t.Fatal(err)
-		}
-		h.img = img
-		h.step(func(step *coordinator.Step) { h.shard.moveOffsets(step, namesToMove(d), nil) })
-		if got, _ := parseKeyType(h.log[len(h.log)-2].Key); got != c.want { // the last record is the tombstone
-			t.Errorf("record type %d, want %d", got, c.want)
-		}
-		h.wantParked(t, 7)
+	c := CommitOffset{TopicID: oldID, Offset: 7}
+	h.append([]coordinator.Record{offsetRecord("g", visiblePrefix+oldID.String(), 0, new(c.value(h.now.UnixMilli(), -1)))}, -1)
+	h.restart()
+	h.wantParked(t, 7)
+	if got, _ := parseKeyType(h.log[len(h.log)-2].Key); got != keyParkedOffset { // the last record is the tombstone
+		t.Errorf("record type %d, want %d", got, keyParkedOffset)
 	}
 }
 

@@ -43,12 +43,6 @@ func Announce(grace time.Duration) []metadata.BrokerFeature {
 	}
 }
 
-// HidesOffsets reports whether all brokers that can undelete a topic read records of type extension.ParkedOffsetType.
-func HidesOffsets(img *metadata.Image) bool {
-	reads := func(f metadata.BrokerFeature) bool { return f.Name == extension.ParkedOffsetsFeature }
-	return !slices.ContainsFunc(img.Brokers(), func(b *metadata.Broker) bool { return announced(b) > 0 && !slices.ContainsFunc(b.Features, reads) })
-}
-
 // announced returns the grace period of a broker, or 0.
 func announced(b *metadata.Broker) time.Duration {
 	i := slices.IndexFunc(b.Features, func(f metadata.BrokerFeature) bool { return f.Name == extension.UndeleteFeature })

@@ -55,16 +55,3 @@ func TestGracePrecedence(t *testing.T) {
 	f(withBrokers(t), "1000", "", "0s no broker is registered")
 	f(withBrokers(t, Announce(time.Hour), nil), "1000", "", "0s broker 1 does not keep deleted topics")
 }
-
-func TestHidesOffsets(t *testing.T) {
-	current := Announce(time.Minute)
-	f := func(other []metadata.BrokerFeature, want bool) {
-		t.Helper()
-		if got := HidesOffsets(withBrokers(t, current, other)); got != want {
-			t.Errorf("with a broker that has %v: got %t", other, got)
-		}
-	}
-	f(current, true)
-	f(nil, true)
-	f(current[:1], false)
-}

@@ -1,28 +1,9 @@
 package problem
 
 import (
-	"encoding/json"
 	"strings"
 	"testing"
 )
-
-func TestOnlyCausesWithoutACodeAreRead(t *testing.T) {
-	f := func(encoded string, want Code) {
-		t.Helper()
-		var p Problem
-		if err := json.Unmarshal([]byte(encoded), &p); err != nil || p.Code != want {
-			t.Errorf("%s: got %q and %v, want %q", encoded, p.Code, err, want)
-		}
-	}
-	f(`{"kind":"metadata","cause":"stopped until a recovery: why"}`, VotersLostMetadata)
-	f(`{"kind":"disk","cause":"anything else"}`, Unclassified)
-	f(`{"code":"disk-full","cause":"stopped until a recovery"}`, DiskFull)
-	f(`{"code":"of-a-later-release"}`, "of-a-later-release")
-	const line = "object store s3://b has been failing; check it"
-	if p := FromLine(line); p.Code != TierStoreFailing || p.String() != line {
-		t.Errorf("got %#v", p)
-	}
-}
 
 func TestLineNamesTheFirstPartitions(t *testing.T) {
 	f := func(partitions int, want string) {

@@ -103,7 +103,7 @@ func FeaturePlan(plan *admin.FeaturePlan) string {
 			return []any{c.Name, admin.LevelName(c.Name, c.Old), "unchanged"}
 		}
 		return []any{c.Name, admin.LevelName(c.Name, c.Old), admin.LevelName(c.Name, c.New)}
-	}) + lines(plan.Warnings, func(warning string) string { return "warning: " + warning })
+	})
 }
 
 // ChangedFeatures returns the table of FeaturePlan, followed by the number of changes.

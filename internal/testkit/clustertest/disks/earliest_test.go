@@ -117,7 +117,7 @@ func wantStartAfter(s *harness.Site, end int64) {
 	}
 	s.WantCode("a fetch of a missing offset", fetchAt(s, earliest-1).ErrorCode, kerr.OffsetOutOfRange)
 	s.Want("log start offset in a response", fetchAt(s, earliest).LogStartOffset, earliest)
-	s.Want("the same for an earlier release's mirror", fetchAt(s, earliest, kgo.ClientID(extension.MirrorClientPrefix+"m")).LogStartOffset, int64(0))
+	s.Want("the same for a mirror", fetchAt(s, earliest, kgo.ClientID(extension.MirrorClientPrefix+"m")).LogStartOffset, int64(0))
 	s.WantHealth(1, true, fmt.Sprintf("-%d of t-0", earliest-1))
 	for _, id := range s.Nodes {
 		s.Want("the log's own start offset", s.LogStart("t", int32(id)), int64(0))
