@@ -16,6 +16,13 @@ type Damage struct {
 
 func (d Damage) end() int64 { return d.Position + d.Size }
 
+// through returns d extended to the end of a later range.
+func (d Damage) through(later Damage) Damage {
+	d.Size = later.end() - d.Position
+	d.End = later.End
+	return d
+}
+
 func (d Damage) String() string {
 	return fmt.Sprintf("bytes [%d,%d) offsets [%d,%d): %v", d.Position, d.end(), d.First, d.End, d.Err)
 }

@@ -185,6 +185,12 @@ func (s *Segment) recoverBatches(
 	p.loadOffsets = s.storedOffsets
 	for {
 		l, d, err := p.step()
+		// The batch that seemed to follow the previous range is corrupt too. Both are one range, because a truncation
+		// would otherwise remove the bytes of the first and leave it in the list.
+		if n := len(list); d.Size > 0 && n > 0 && list[n-1].end() == d.Position {
+			d = list[n-1].through(d)
+			list = list[:n-1]
+		}
 		if err == nil && d.Size > 0 && torn != nil {
 			if cut, err := torn(d); cut || err != nil {
 				return end, list, err
@@ -195,7 +201,7 @@ func (s *Segment) recoverBatches(
 			return end, list, nil
 		case err != nil:
 			return 0, nil, err
-		case d.Size > 0 && !p.tail: // a valid batch follows, which a truncation would destroy
+		case d.Size > 0 && !p.tail: // a batch follows, which a truncation would destroy
 			list = append(list, d)
 			continue
 		case d.Size > 0:

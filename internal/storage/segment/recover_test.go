@@ -91,6 +91,39 @@ func TestRecoverStopsAt(t *testing.T) {
 	f("offsets again", batch(t, 38, 2, t0, 50))
 }
 
+// A misdirected write has shifted three batches, and the batch with which the log seems to continue is corrupt.
+func TestRecoverShiftedBatchesBeforeCorruptTail(t *testing.T) {
+	var data []byte
+	for _, base := range []int64{0, 0, 10, 20, 40} {
+		data = append(data, batch(t, base, 10, t0, 50)...)
+	}
+	data[len(data)-1] ^= 1
+	good, size := int64(len(data)/5), int64(len(data))
+	for _, keep := range []bool{false, true} {
+		m := newFS(t)
+		s := create(t, m, 0, smallConfig())
+		must(t, s.Close())
+		must(t, vfs.WriteFileAtomic(m, s.Path(LogFile), data))
+		s = open(t, m, 0, smallConfig())
+		var firstLost int64
+		cut, err := s.Recover(func(Located) error { return nil }, math.MaxInt64, func(first int64) (int64, bool, error) {
+			firstLost = first
+			return 50, keep, nil
+		})
+		must(t, err)
+		ranges := s.CorruptRanges()
+		if firstLost != 10 {
+			t.Errorf("keep=%t: the tail starts at offset %d, want 10", keep, firstLost)
+		}
+		if !keep && (cut != size-good || len(ranges) != 0) {
+			t.Errorf("truncated %d bytes and quarantined %v, want %d bytes and no range", cut, ranges, size-good)
+		}
+		if keep && (cut != 0 || len(ranges) != 1 || ranges[0].Position != good || ranges[0].end() != size) {
+			t.Errorf("truncated %d bytes and quarantined %v, want only the range [%d,%d)", cut, ranges, good, size)
+		}
+	}
+}
+
 func TestRecoverErrors(t *testing.T) {
 	m := newFS(t)
 	s := create(t, m, 0, smallConfig())
