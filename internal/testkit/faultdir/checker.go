@@ -214,7 +214,7 @@ func (c *checker) minEnd(id topic.Partition, want *PartitionReading) int64 {
 	if !c.scope.Touched[id] {
 		return want.End
 	}
-	return min(want.End, c.scope.MinEnd[id])
+	return min(want.endBeforeMargins(), c.scope.MinEnd[id])
 }
 
 // mayBeAssigned reports whether a new record may have an offset although the baseline ends after it. Either no file shows

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/gregor-kafka/gregor/internal/support/invariant"
 	"github.com/gregor-kafka/gregor/internal/testkit/collector"
 	"github.com/gregor-kafka/gregor/internal/testkit/race"
 	"github.com/gregor-kafka/gregor/internal/testkit/testsize"
@@ -27,6 +28,7 @@ var (
 
 func TestMain(m *testing.M) {
 	collector.Relax()
+	invariant.Enable()
 	m.Run()
 }
 
@@ -116,6 +118,7 @@ func TestFaultCases(t *testing.T) {
 		"kafka-4.4.0-crash/data killed: truncated data/txn-1/00000000000000000006.log 1887",
 		"kafka-4.4.0-crash/data killed: truncated data/__transaction_state-3/00000000000000000000.log 14535",
 		"kafka-4.4.0-kraft/data clean: truncated data/__consumer_offsets-2/00000000000000000000.log 383",
+		"kafka-4.4.0-old-formats/data killed: flip data/k0.10.2.2.format-v0-0/00000000000000000294.log 477 0",
 		"gregor killed: empty data-b/gregor-clean-state",
 		"kafka-4.4.0-three-nodes/diverged-at-node1 killed: missing diverged-at-node1/diverged-0/partition.metadata",
 		"kafka-4.4.0-three-nodes/diverged-at-node1 killed: vanished diverged-at-node1/diverged-0/00000000000000000000.log 1",

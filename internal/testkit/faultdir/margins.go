@@ -33,6 +33,15 @@ func wasShutDown(dir string, t *Tree) bool {
 	return ok
 }
 
+// endBeforeMargins returns the log end offset without the margins after the last record, whose offsets no record has had.
+func (p *PartitionReading) endBeforeMargins() int64 {
+	used := p.Start
+	if n := len(p.Uncommitted); n > 0 {
+		used = p.Uncommitted[n-1].Offset + 1
+	}
+	return used + (p.End-used)%topic.OffsetMargin
+}
+
 // withoutMargins returns a reading as if the log had not skipped more offsets than the baseline. That applies only if the
 // fault has hidden the end, and if no record follows the skipped offsets.
 func (c *checker) withoutMargins(id topic.Partition, want, have *PartitionReading) *PartitionReading {
