@@ -70,7 +70,9 @@ type dir struct {
 		stale bool
 		// tooHigh is set if an offset in the checkpoint files is above that of its log.
 		tooHigh bool
-		states  cleanStates // the states of the logs at the last clean shutdown
+		// tooLow is set if a log that was closed cleanly has a higher recovery point than the checkpoint file.
+		tooLow bool
+		states cleanStates // the states of the logs at the last clean shutdown
 	}
 
 	logCount int // open logs plus logs being created; guarded by registry.mu
@@ -150,7 +152,7 @@ func (d *dir) isMissing(p topic.Partition) bool {
 	return d.mu.missing[p]
 }
 
-// loaded unparks the partition of a log that was opened, and records whether a checkpoint is ahead of the log.
+// loaded unparks the partition of a log that was opened, and records whether a checkpoint disagrees with the log.
 func (d *dir) loaded(l *commitlog.Log) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -162,6 +164,9 @@ func (d *dir) loaded(l *commitlog.Log) {
 	if recoveryPointTooHigh || highWatermarkTooHigh || logStartTooHigh {
 		// correctCheckpoints rewrites the files, because such an entry would look valid once the log has grown.
 		d.mu.tooHigh = true
+	}
+	if d.mu.found[recoveryPoints][p] < l.RecoveryPoint() {
+		d.mu.tooLow = true
 	}
 	d.unparkLocked(p)
 }

@@ -632,11 +632,13 @@ func (l *listing) hasRetired(p topic.Partition) bool {
 
 // correctCheckpoints rewrites the checkpoints if an offset in them is above that of its log. This must happen before
 // any append, because an offset that this startup rejected could look plausible to the next one (see commitlog.Open).
-// It also brings the two files of log start offsets into agreement.
+// It also raises recovery points that a clean shutdown has left too low, and brings the two files of log start offsets
+// into agreement.
 func (m *Manager) correctCheckpoints(dirs []*dir) {
 	for _, d := range dirs {
 		d.mu.Lock()
 		tooHigh := d.mu.tooHigh
+		tooLow := d.mu.tooLow
 		usable := d.mu.listed && d.mu.err == nil // writing checkpoints that were not read would drop their entries
 		d.mu.Unlock()
 		if !usable {
@@ -649,6 +651,11 @@ func (m *Manager) correctCheckpoints(dirs []*dir) {
 			}
 		}
 		err := m.foldTruncations(d)
+		if err == nil && tooLow {
+			// Only the marker of the clean shutdown has shown that these records were synced. Without it, the recovery
+			// after a crash could take corrupt bytes for a torn write, and truncate the records that follow them.
+			err = m.writeCheckpoint(d, recoveryPoints)
+		}
 		if err == nil && d.startsStale {
 			err = m.writeCheckpoint(d, logStarts)
 		}

@@ -18,6 +18,21 @@ import (
 
 var errDisk = errors.New("disk on fire")
 
+func TestLoadStoresMissingRecoveryPoints(t *testing.T) {
+	fsys := vfs.NewMem()
+	m := mustLoad(t, testConfig(fsys, "/a"))
+	mustAppend(t, mustCreate(t, m, orders0), 10)
+	mustClose(t, m)
+	if err := fsys.Remove("/a/" + checkpoint.RecoveryPoints); err != nil {
+		t.Fatal(err)
+	}
+	m = mustLoad(t, testConfig(fsys, "/a"))
+	if got, want := checkpointText(t, fsys, "/a", recoveryPoints), "1, orders 0 10"; got != want {
+		t.Errorf("got the recovery points %q after Load, want %q", got, want)
+	}
+	mustClose(t, m)
+}
+
 func TestCleanShutdown(t *testing.T) {
 	for name, fsys := range map[string]vfs.FS{"memory": vfs.NewMem(), "disk": vfs.OS} {
 		t.Run(name, func(t *testing.T) {
