@@ -508,9 +508,10 @@ func (c *checker) checkRestart(what string, first, got *Reading, appended map[to
 			}
 			end = added.Offset + 1
 		}
-		// After a crash, a log that ends in a loss cannot know how many records have followed that.
-		endsInLoss := what == afterKill && c.scope.Lost[id].has(end-1)
-		if endsInLoss && have.End == end+topic.OffsetMargin {
+		if what == afterKill && c.killHidesEnd(id, first, end) && have.End == end+topic.OffsetMargin {
+			if stable == end {
+				stable = have.End
+			}
 			end = have.End
 		}
 		if advanced {
