@@ -107,6 +107,12 @@ func byPartition(o group.PartitionOffset, partition int32) int {
 func (r *round) findChanges(g *groupState) {
 	for _, u := range g.uses {
 		u.decide(r.topics[u.topic].Since, g.share)
+		// A read-only broker may lack commits, so a difference in its offsets does not show that a client has moved there.
+		replacesTakeover := u.resets && !u.last.Stale
+		if replacesTakeover && r.rescue {
+			u.unsettled = true
+			continue
+		}
 		if !u.follows {
 			continue
 		}
@@ -174,8 +180,8 @@ func (r *round) findOrphanChanges(g *groupState, u *use) {
 	}
 }
 
-// checkDeletion checks that an offset is deleted only after a complete response of the source, and only in a group that
-// follows the source and has no client here.
+// checkDeletion checks that an offset is deleted only after the source was read, and only in a group that follows the
+// source and has no client here.
 func (u *use) checkDeletion(groupID string) error {
 	switch {
 	case !u.read:

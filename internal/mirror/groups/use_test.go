@@ -64,6 +64,26 @@ func TestMissingOffsetsAreDeletedAfterDelay(t *testing.T) {
 	f("denied", false, func(_ *round, g *groupState) { g.source.Err = source.ErrDenied })
 }
 
+func TestReadOnlySourceKeepsLocalCommits(t *testing.T) {
+	for _, rescue := range []bool{false, true} {
+		r := &round{Syncer: New(Options{}), topics: map[string]Topic{"t": {Partitions: 1, Since: 1}}}
+		r.epochs = &leaderEpochs{}
+		r.checked = map[string]*leaderEpochs{"g": r.epochs}
+		g := &groupState{id: "g", asked: true}
+		g.local.Topics = map[string]group.TopicCopy{"t": {TakenOver: true, Offsets: []group.PartitionOffset{{Offset: 20}}, Committed: []int64{1}}}
+		g.source.Offsets = []source.GroupOffset{{GroupPartition: source.GroupPartition{Topic: "t"}, Offset: 10}}
+		r.listChanges(t.Context(), g)
+		r.seen = map[useKey]observation{{"g", "t"}: g.uses[0].now}
+
+		r.rescue = rescue
+		g.source.Offsets[0].Offset = 5
+		r.listChanges(t.Context(), g)
+		if rewinds := len(g.changes) > 0; rewinds == rescue {
+			t.Errorf("read-only source %t: got the changes %v", rescue, g.changes)
+		}
+	}
+}
+
 func TestOmittedProblemsConcernTheirTopics(t *testing.T) {
 	var all []mirroring.GroupProblem
 	for n := range 100 {
