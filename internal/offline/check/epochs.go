@@ -111,6 +111,13 @@ func (w *epochWalk) batch(s *segmentCheck, position int64, b record.Batch) {
 	}
 	if epoch != want {
 		w.addMismatch(now, 1)
+		return
+	}
+	// A leader starts its epoch at its log end offset, which is never inside a batch.
+	if w.next < len(w.entries) && w.entries[w.next].StartOffset <= b.LastOffset() {
+		e := w.entries[w.next]
+		s.damage(s.epochsPath(), -1, e.StartOffset, "starts epoch %d inside the batch of offsets %d-%d",
+			e.Epoch, first, b.LastOffset())
 	}
 }
 
