@@ -29,11 +29,11 @@ func hidesEnd(f Fault, after *Tree, id topic.Partition) bool {
 }
 
 // killHidesEnd reports whether a kill after the first reading leaves the end of a partition unknown. A log that ends in a
-// loss cannot know how many records have followed that. And the start marker speaks of whole topics, so it promises
-// nothing for a topic with a partition that was not recovered.
+// loss cannot know how many records have followed that. And while a partition was not recovered, the start marker
+// describes the earlier crash for its whole topic, and for all topics that are not durable.
 func (c *checker) killHidesEnd(id topic.Partition, first *Reading, end int64) bool {
 	for other, reading := range first.Partitions {
-		if other.Topic == id.Topic && c.scope.MaySkip[other] && notServed(reading.Err) {
+		if c.scope.MaySkip[other] && notServed(reading.Err) {
 			return true
 		}
 	}

@@ -80,6 +80,7 @@ func scopeOf(f Fault, before, after *Tree) *Scope {
 		s.MaySkip[p], s.MaySkip[q] = p.Partition == q.Partition, p.Partition == q.Partition
 	case s.Kind == LeaderEpochs:
 		s.Silent = f.Kind != Swapped && readable(after.Files[f.Path].Data) && !contradicted(f.Path, after)
+		s.Silent = s.Silent || f.Kind == Missing && endsInOldFormat(path.Dir(f.Path), after)
 		s.epochs(f.Path, after)
 		s.epochs(f.Other, after)
 	case s.Kind == OffsetIndex || s.Kind == TimeIndex:
@@ -184,6 +185,19 @@ func contradicted(name string, t *Tree) bool {
 		}
 	}
 	return false
+}
+
+// endsInOldFormat reports whether a log's last message has format v0 or v1. Kafka keeps no leader epochs for such a log.
+func endsInOldFormat(dir string, t *Tree) (old bool) {
+	for _, name := range t.Names() {
+		if path.Dir(name) != dir || kindOf(name) != LogFile {
+			continue
+		}
+		if spans := spansOf(t.Files[name].Data, offsetIn(name)); len(spans) > 0 {
+			old = spans[len(spans)-1].batch.Magic() < 2
+		}
+	}
+	return old
 }
 
 // otherCluster reports whether only the value of cluster.id has changed in meta.properties.
