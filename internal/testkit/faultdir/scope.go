@@ -150,9 +150,7 @@ func (s *Scope) vanished(f Fault, before, after *Tree) {
 	}
 	p, _ := partitionOf(f.Path)
 	wasLast := nextBase(before, f.Path) == math.MaxInt64
-	wasFirst := !slices.ContainsFunc(before.Names(), func(name string) bool {
-		return path.Dir(name) == path.Dir(f.Path) && kindOf(name) == LogFile && name < f.Path
-	})
+	wasFirst := before.logsIn(path.Dir(f.Path))[0] == f.Path
 	logDir := path.Dir(path.Dir(f.Path))
 	_, hasStartMarker := after.Files[path.Join(logDir, string(CleanState))]
 	lastWithoutTrace := wasLast && s.MinEnd[p] <= offsetIn(f.Path)
@@ -189,10 +187,7 @@ func contradicted(name string, t *Tree) bool {
 
 // endsInOldFormat reports whether a log's last message has format v0 or v1. Kafka keeps no leader epochs for such a log.
 func endsInOldFormat(dir string, t *Tree) (old bool) {
-	for _, name := range t.Names() {
-		if path.Dir(name) != dir || kindOf(name) != LogFile {
-			continue
-		}
+	for _, name := range t.logsIn(dir) {
 		if spans := spansOf(t.Files[name].Data, offsetIn(name)); len(spans) > 0 {
 			old = spans[len(spans)-1].batch.Magic() < 2
 		}
