@@ -219,15 +219,16 @@ func (r *outageRun) trial(title string, f nodeFault, active, coordinator bool) (
 	began := time.Now()
 	r.must(r.processes[victim].Process.Signal(f.signal))
 	r.await("the fencing of the node", func() bool { return len(r.metadata(victim%3+1).Brokers) == 2 })
-	line := fmt.Sprintf("%s (node %d, coordinator: %v): fenced after %v", title, victim, coordinator, time.Since(began).Round(time.Millisecond))
+	var line strings.Builder
+	fmt.Fprintf(&line, "%s (node %d, coordinator: %v): fenced after %v", title, victim, coordinator, time.Since(began).Round(time.Millisecond))
 	r.awaitStreams()
 	for _, s := range r.streams {
 		each := s.TakeEach()
 		all := slices.Max(each)
 		gaps = append(gaps, outageGaps{all, slices.Max(slices.Delete(each, int(2*victim-2), int(2*victim)))}) // see createTopics
-		line += fmt.Sprintf(", %s %v", s.name, all.Round(time.Millisecond))
+		fmt.Fprintf(&line, ", %s %v", s.name, all.Round(time.Millisecond))
 	}
-	log.Print(line)
+	log.Print(line.String())
 	if f.signal != syscall.SIGTERM {
 		r.processes[victim].Process.Kill()
 	}

@@ -213,7 +213,7 @@ func (c *cluster) changeTopics(setting string) {
 	step("change a topic's config", func(name string) int16 {
 		req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name,
-			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.ms", Value: kmsg.StringPtr("3600000")}},
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.ms", Value: new("3600000")}},
 		}}}
 		return c.call(1, req, 1).(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode
 	})

@@ -152,9 +152,10 @@ func (f *flood) readHealth(ctx context.Context) {
 }
 
 func (f *flood) String() string {
-	text := fmt.Sprintf("asked for %d of %d in %v:", f.asked.Load(), f.target, f.took.Round(100*time.Millisecond))
+	var text strings.Builder
+	fmt.Fprintf(&text, "asked for %d of %d in %v:", f.asked.Load(), f.target, f.took.Round(100*time.Millisecond))
 	for _, outcome := range slices.Sorted(maps.Keys(f.outcomes)) {
-		text += fmt.Sprintf(" %d %s;", f.outcomes[outcome], outcome)
+		fmt.Fprintf(&text, " %d %s;", f.outcomes[outcome], outcome)
 	}
-	return fmt.Sprintf("%s CPU time for each %v, then %v\n  health: %s", text, f.cpu[0], f.cpu[1], f.warning)
+	return fmt.Sprintf("%s CPU time for each %v, then %v\n  health: %s", text.String(), f.cpu[0], f.cpu[1], f.warning)
 }

@@ -64,7 +64,7 @@ func (l *ledger) addStreams() {
 func (r *run) createTopics(ctx context.Context) error {
 	create := func(topic string, partitions int, configs ...string) []string {
 		args := strings.Fields(fmt.Sprintf("topics create %s -p %d -r 3 --config min.insync.replicas=2", topic, partitions))
-		for _, config := range strings.Fields(strings.Join(configs, " ")) {
+		for config := range strings.FieldsSeq(strings.Join(configs, " ")) {
 			args = append(args, "--config", config)
 		}
 		return args

@@ -22,7 +22,7 @@ func TestRestoreFromPartialBackupExitsWithOne(t *testing.T) {
 	for _, name := range []string{"lacking", "whole"} {
 		m.Topics = append(m.Topics, &archive.Topic{Name: name, Configs: map[string]string{}, Partitions: []*archive.Partition{{Replicas: []int32{1}}}})
 	}
-	m.Gaps = []archive.Gap{{Missing: archive.Missing{Code: archive.PartitionUnread, Topic: "lacking"}, What: "its records", Reason: "no leader"}}
+	m.Gaps = []archive.Gap{{Code: archive.PartitionUnread, Topic: "lacking", What: "its records", Reason: "no leader"}}
 	if err := r.Write(t.Context(), m, func(string, int32) []byte { return nil }); err != nil {
 		t.Fatal(err)
 	}

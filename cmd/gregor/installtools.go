@@ -73,11 +73,12 @@ The tools also run without links, as in "gregor kafka-topics --list --bootstrap-
 func toolNames() string {
 	var b strings.Builder
 	for row := range slices.Chunk(kafkatools.All(), 3) {
-		line := "  "
+		var line strings.Builder
+		line.WriteString("  ")
 		for _, t := range row {
-			line += fmt.Sprintf("%-30s", t.Name)
+			fmt.Fprintf(&line, "%-30s", t.Name)
 		}
-		b.WriteString(strings.TrimRight(line, " ") + "\n")
+		b.WriteString(strings.TrimRight(line.String(), " ") + "\n")
 	}
 	return strings.TrimSuffix(b.String(), "\n")
 }
@@ -101,7 +102,8 @@ func ownPath() (string, error) {
 
 // installationText has one line for each kind of action.
 func installationText(in *kafkatools.Installation, planned bool) string {
-	text := fmt.Sprintf("%s: Kafka's tool names for %s\n", in.Directory, in.Binary)
+	var text strings.Builder
+	fmt.Fprintf(&text, "%s: Kafka's tool names for %s\n", in.Directory, in.Binary)
 	for _, verb := range []struct {
 		action kafkatools.Action
 		past   string
@@ -113,11 +115,11 @@ func installationText(in *kafkatools.Installation, planned bool) string {
 		if planned {
 			verb.past = "would " + string(verb.action)
 		}
-		text += verb.past + " " + human.Count(len(names), "file")
+		text.WriteString(verb.past + " " + human.Count(len(names), "file"))
 		if verb.action == kafkatools.Replace {
-			text += ": " + strings.Join(names, ", ")
+			text.WriteString(": " + strings.Join(names, ", "))
 		}
-		text += "\n"
+		text.WriteString("\n")
 	}
-	return text
+	return text.String()
 }

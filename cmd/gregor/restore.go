@@ -26,7 +26,7 @@ type restoreFlags struct {
 }
 
 func addRestoreFlags(cmd *cobra.Command) *restoreFlags {
-	r, f := &restoreFlags{Options: restore.Options{FS: vfs.OS, Random: random.Host("restore"), Now: time.Now}}, cmd.Flags()
+	r, f := &restoreFlags{FS: vfs.OS, Random: random.Host("restore"), Now: time.Now}, cmd.Flags()
 	f.StringVarP(&r.Dir, "data", "d", "", "new data `directory`")
 	f.BoolVar(&r.KeepAll, "keep-all", false, "give the topics that have restored records unlimited retention")
 	addWiderAccessFlag(f, &r.AllowWiderAccess)

@@ -55,13 +55,14 @@ func (s *target) listed() string {
 		TypesFilter:  pick(s, nil, []string{"share"}, []string{"Streams"}, []string{"classic", "consumer"}),
 		StatesFilter: pick(s, nil, nil, []string{"stable"}, []string{"Empty", "not_ready"}, []string{"NotReady", "Reconciling", "Assigning"}),
 	}
-	text := "list " + s.render(req) + ":"
+	var text strings.Builder
+	text.WriteString("list " + s.render(req) + ":")
 	for _, g := range call[*kmsg.ListGroupsResponse](s, 5, req).Groups {
 		if g.Group == s.name {
-			text += s.render(g)
+			text.WriteString(s.render(g))
 		}
 	}
-	return text
+	return text.String()
 }
 
 func (s *target) deleteGroup() string {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -42,12 +43,13 @@ func groups(s *target) func() string {
 	moves := slices.Concat(pick(s, classic, consumer, slices.Concat(classic, consumer[:2])), []move{g.commit})
 	return func() string {
 		a := pick(s, g.actors...)
-		what := mostly(s, pick(s, moves...), g.leave, g.leave, g.fetchAs, g.delete, g.deleteOffset)(a)
+		var what strings.Builder
+		what.WriteString(mostly(s, pick(s, moves...), g.leave, g.leave, g.fetchAs, g.delete, g.deleteOffset)(a))
 		state := g.describeSettled()
 		for _, o := range g.actors {
-			what += g.joined(o)
+			what.WriteString(g.joined(o))
 		}
-		return fmt.Sprintf("%s %s | %s offsets=%v", a.name, what, state, g.offsets())
+		return fmt.Sprintf("%s %s | %s offsets=%v", a.name, what.String(), state, g.offsets())
 	}
 }
 

@@ -37,7 +37,7 @@ func streamsGroups(s *target) func() string {
 	s.configure("streams.num.standby.replicas=" + pick(s, "0", "1"))
 	s.deleteInternalTopicsLater()
 	g := &streamsScenario{target: s, topology: mostly(s, pick(s, s.stateless, s.stateful, s.stateful), s.missingSource, s.misfit)}
-	members := []*streamsMember{{actor: actor{name: "a", id: "a"}}, {actor: actor{name: "b", id: "b", instance: new("b")}}}
+	members := []*streamsMember{{name: "a", id: "a"}, {name: "b", id: "b", instance: new("b")}}
 	g.describe()
 	return func() string {
 		m := pick(s, members...)

@@ -42,8 +42,8 @@ type run struct {
 
 func runCell(o options, c cell, port int) result {
 	r := &run{
-		options:   o,
-		result:    result{cell: c, findings: findings{}},
+		options: o,
+		cell:    c, findings: findings{},
 		dir:       filepath.Join(o.logs, c.String()),
 		port:      port,
 		scramPort: port + 15,

@@ -115,14 +115,15 @@ func saveFindings(o options, r result) {
 
 // printCounts prints how often a cell has shown each kind.
 func printCounts(r result) {
-	text := fmt.Sprintf("     %v: %d cuts, %d of them in moves and %d on full disks; %d records acknowledged, %d withheld; %d group offsets read\n",
+	var text strings.Builder
+	fmt.Fprintf(&text, "     %v: %d cuts, %d of them in moves and %d on full disks; %d records acknowledged, %d withheld; %d group offsets read\n",
 		r.cell, r.cuts, r.cutsInMoves, r.cutsOnFullDisks, r.acked, r.withheld, r.offsets)
 	for k, found := range r.findings {
 		if len(found) > 0 {
-			text += fmt.Sprintf("     %6d %s\n", len(found), kinds[k].name)
+			fmt.Fprintf(&text, "     %6d %s\n", len(found), kinds[k].name)
 		}
 	}
-	fmt.Print(text)
+	fmt.Print(text.String())
 }
 
 func printVerdict(o options, r result, all []result) {

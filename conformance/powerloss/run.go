@@ -59,7 +59,7 @@ func awaitNone[T any](limit time.Duration, f func() []T) (found []T) {
 }
 
 func runCell(o options, c cell, port int) result {
-	r := &run{options: o, result: result{cell: c}, port: port, dir: filepath.Join(o.logs, c.folder()), history: newHistory()}
+	r := &run{options: o, cell: c, port: port, dir: filepath.Join(o.logs, c.folder()), history: newHistory()}
 	r.random = rand.New(rand.NewPCG(o.seed, uint64(port))) // each cell has its own times
 	defer r.cleanUp()
 	steps := []struct {

@@ -105,7 +105,7 @@ func throttleOf(resp kmsg.Response) time.Duration {
 // error, or "".
 func (s server) alter(entity, key string, value float64) string {
 	entry := kmsg.AlterClientQuotasRequestEntry{Ops: []kmsg.AlterClientQuotasRequestEntryOp{{Key: key, Value: value, Remove: value == 0}}}
-	for _, part := range strings.Fields(entity) {
+	for part := range strings.FieldsSeq(entity) {
 		e := kmsg.AlterClientQuotasRequestEntryEntity{Type: part}
 		if kind, name, ok := strings.Cut(part, "="); ok {
 			e.Type, e.Name = kind, &name

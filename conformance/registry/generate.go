@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 )
@@ -258,9 +259,7 @@ func (t *avroType) tree(space string, defined map[*avroType]bool) any {
 		}
 		defined[t], object["name"] = false, name
 	}
-	for key, value := range t.logical {
-		object[key] = value
-	}
+	maps.Copy(object, t.logical)
 	if t.aliases != nil {
 		object["aliases"] = t.aliases
 	}

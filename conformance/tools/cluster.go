@@ -48,7 +48,7 @@ func (d *side) defineVariables(size int) (err error) {
 		}
 	}
 	var controllers []string
-	for _, n := range strings.Split("123"[:size], "") {
+	for n := range strings.SplitSeq("123"[:size], "") {
 		for address, port := range map[string]string{"BROKER": "PORT", "CONTROLLER": "CONTROLLER_PORT", "SASL": "SASL_PORT"} {
 			if v[port+n], err = d.freePort(); err != nil {
 				return err

@@ -18,11 +18,12 @@ func (s *step) hasRecording() bool { return s.compared() && s.unrecorded == "" }
 
 // heading returns the lines that identify a step in a recording: its command and its input.
 func (s *step) heading() string {
-	text := "\n" + s.verb + " " + s.rest + "\n"
+	var text strings.Builder
+	text.WriteString("\n" + s.verb + " " + s.rest + "\n")
 	for _, line := range s.input {
-		text += "  " + line + "\n"
+		text.WriteString("  " + line + "\n")
 	}
-	return text
+	return text.String()
 }
 
 // maskVarying applies the varies modifiers to a normalized result.
@@ -38,11 +39,12 @@ func optionNames(help string) string {
 	if help == "" {
 		return ""
 	}
-	text := "[help]\n"
+	var text strings.Builder
+	text.WriteString("[help]\n")
 	for _, match := range optionName.FindAllStringSubmatch(help, -1) {
-		text += match[1] + "\n"
+		text.WriteString(match[1] + "\n")
 	}
-	return text
+	return text.String()
 }
 
 // withoutWarnings removes the log messages that are never compared. Their number depends on timing.

@@ -128,7 +128,7 @@ func metadataRequestValid(version int16, req *kmsg.MetadataRequest) bool {
 
 func nameOrEmpty(name *string) *string {
 	if name == nil {
-		return kmsg.StringPtr("")
+		return new("")
 	}
 	return name
 }

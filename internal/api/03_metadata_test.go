@@ -118,7 +118,7 @@ func TestMetadataTopicErrors(t *testing.T) {
 	if got := roundTrip[kmsg.MetadataResponse](t, s, 12, req).Topics; len(got) != 0 {
 		t.Errorf("neither name nor id: got %+v, want no topic", got)
 	}
-	req.Topics = []kmsg.MetadataRequestTopic{{TopicID: uuid.UUID{15: 2}, Topic: kmsg.StringPtr("")}}
+	req.Topics = []kmsg.MetadataRequestTopic{{TopicID: uuid.UUID{15: 2}, Topic: new("")}}
 	if got := roundTrip[kmsg.MetadataResponse](t, s, 11, req).Topics[0]; got.ErrorCode != kerr.InvalidRequest.Code {
 		t.Errorf("by id in version 11: error %d, want %v", got.ErrorCode, kerr.InvalidRequest)
 	}

@@ -89,9 +89,9 @@ func TestDeleteTopics(t *testing.T) {
 	}
 	req := kmsg.NewPtrDeleteTopicsRequest()
 	req.Topics = []kmsg.DeleteTopicsRequestTopic{
-		{Topic: kmsg.StringPtr("byname")}, {TopicID: s.Metadata().Topic("byid").ID}, {Topic: &long},
-		{Topic: kmsg.StringPtr("nosuch")}, {TopicID: [16]byte{1}}, {Topic: kmsg.StringPtr("x"), TopicID: [16]byte{1}},
-		{Topic: kmsg.StringPtr("twice")}, {Topic: kmsg.StringPtr("twice")},
+		{Topic: new("byname")}, {TopicID: s.Metadata().Topic("byid").ID}, {Topic: &long},
+		{Topic: new("nosuch")}, {TopicID: [16]byte{1}}, {Topic: new("x"), TopicID: [16]byte{1}},
+		{Topic: new("twice")}, {Topic: new("twice")},
 	}
 	var got []int16
 	for _, topic := range roundTrip[kmsg.DeleteTopicsResponse](t, s, 6, req).Topics {
@@ -171,7 +171,7 @@ func TestMetadataCreatesTopics(t *testing.T) {
 		t.Errorf("bad name: error %d, want %v", got.ErrorCode, kerr.InvalidTopicException)
 	}
 	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr("never")}}
+	req.Topics = []kmsg.MetadataRequestTopic{{Topic: new("never")}}
 	if got := roundTrip[kmsg.MetadataResponse](t, s, 12, req).Topics[0]; got.ErrorCode != kerr.UnknownTopicOrPartition.Code {
 		t.Errorf("without permission: error %d, want %v", got.ErrorCode, kerr.UnknownTopicOrPartition)
 	}
@@ -196,7 +196,7 @@ func TestInitProducerID(t *testing.T) {
 		t.Errorf("id without epoch: got %+v, want %v", got, kerr.InvalidRequest)
 	}
 	transactional := kmsg.NewPtrInitProducerIDRequest()
-	transactional.TransactionalID = kmsg.StringPtr("x")
+	transactional.TransactionalID = new("x")
 	for version := range int16(6) {
 		got := roundTrip[kmsg.InitProducerIDResponse](t, s, version, transactional)
 		if got.ErrorCode != kerr.InvalidTransactionTimeout.Code || got.ProducerID != -1 {

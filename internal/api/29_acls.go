@@ -80,7 +80,7 @@ func (s *Server) createACLs(ctx context.Context, r *Request, req *kmsg.CreateACL
 	var list []acl.Binding
 	for _, c := range req.Creations {
 		list = append(list, acl.Binding{
-			Pattern:   acl.Pattern{Type: acl.ResourceType(c.ResourceType), Kind: acl.PatternType(c.ResourcePatternType), Name: c.ResourceName},
+			Type: acl.ResourceType(c.ResourceType), Kind: acl.PatternType(c.ResourcePatternType), Name: c.ResourceName,
 			Principal: security.Principal(c.Principal), Host: c.Host, Operation: acl.Operation(c.Operation), Permission: acl.Permission(c.PermissionType),
 		})
 	}

@@ -19,9 +19,9 @@ func testQuota(key string, value float64, entity ...metadata.EntityData) metadat
 }
 
 func TestDescribeClientQuotas(t *testing.T) {
-	alice := metadata.EntityData{EntityType: "user", EntityName: kmsg.StringPtr("alice")}
+	alice := metadata.EntityData{EntityType: "user", EntityName: new("alice")}
 	everyone := metadata.EntityData{EntityType: "user"}
-	client := metadata.EntityData{EntityType: "client-id", EntityName: kmsg.StringPtr("c")}
+	client := metadata.EntityData{EntityType: "client-id", EntityName: new("c")}
 	s := imageServer(t, "",
 		testQuota("producer_byte_rate", 1, alice), testQuota("consumer_byte_rate", 2, everyone), testQuota("request_percentage", 3, alice, client))
 	f := func(strict bool, want []float64, components ...kmsg.DescribeClientQuotasRequestComponent) {
@@ -44,8 +44,8 @@ func TestDescribeClientQuotas(t *testing.T) {
 	}
 	f(false, []float64{1, 2, 3})
 	f(true, nil)
-	f(false, []float64{1, 3}, user(matchExact, kmsg.StringPtr("alice")))
-	f(true, []float64{1}, user(matchExact, kmsg.StringPtr("alice")))
+	f(false, []float64{1, 3}, user(matchExact, new("alice")))
+	f(true, []float64{1}, user(matchExact, new("alice")))
 	f(false, []float64{2}, user(matchDefault, nil))
 	f(true, []float64{1, 2}, user(matchAny, nil))
 
@@ -59,7 +59,7 @@ func TestDescribeClientQuotas(t *testing.T) {
 // checkQuotaFilter accepts valid filters and returns Kafka's error codes for invalid ones.
 func TestCheckQuotaFilter(t *testing.T) {
 	type component = kmsg.DescribeClientQuotasRequestComponent
-	name := kmsg.StringPtr("n")
+	name := new("n")
 	f := func(want *kerr.Error, components ...component) {
 		t.Helper()
 		err := checkQuotaFilter(components)

@@ -30,7 +30,7 @@ type quotaOp = kmsg.AlterClientQuotasRequestEntryOp
 // quotaRequest returns a request for one entity, which is written like "user=alice client-id".
 func quotaRequest(entity string, ops ...quotaOp) *kmsg.AlterClientQuotasRequest {
 	entry := kmsg.AlterClientQuotasRequestEntry{Ops: ops}
-	for _, part := range strings.Fields(entity) {
+	for part := range strings.FieldsSeq(entity) {
 		e := kmsg.AlterClientQuotasRequestEntryEntity{Type: part}
 		if kind, name, ok := strings.Cut(part, "="); ok {
 			e.Type, e.Name = kind, &name

@@ -39,7 +39,7 @@ func TestAlterPartition(t *testing.T) {
 	c := &rpc.ClusterController{Active: to, NodeID: 1, BrokerEpoch: func() int64 { return 77 }}
 	a, b := uuid.UUID{0: 1}, uuid.UUID{0: 2}
 	request := func(id uuid.UUID, index int32, isr ...int32) replica.ISRRequest {
-		r := replica.ISRRequest{PartitionID: replica.PartitionID{TopicID: id, Index: index}, ISRChange: &replica.ISRChange{ISR: isr, LeaderEpoch: 3 + index, PartitionEpoch: 9}}
+		r := replica.ISRRequest{TopicID: id, Index: index, ISRChange: &replica.ISRChange{ISR: isr, LeaderEpoch: 3 + index, PartitionEpoch: 9}}
 		for _, id := range isr {
 			r.BrokerEpochs = append(r.BrokerEpochs, int64(100+id))
 		}

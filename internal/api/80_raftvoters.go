@@ -23,7 +23,7 @@ func (s *Server) checkCluster(id *string) error {
 // addRaftVoter adds a controller to the voter set (KIP-853). The response always waits for the commit, even if the
 // request does not require that.
 func (s *Server) addRaftVoter(ctx context.Context, _ *Request, req *kmsg.AddRaftVoterRequest) (*kmsg.AddRaftVoterResponse, error) {
-	voter := quorum.VoterInfo{Identity: quorum.Identity{NodeID: req.VoterID, DirectoryID: req.VoterDirectoryID}}
+	voter := quorum.VoterInfo{NodeID: req.VoterID, DirectoryID: req.VoterDirectoryID}
 	for _, l := range req.Listeners {
 		voter.Endpoints = append(voter.Endpoints, metadata.Endpoint{Name: l.Name, Host: l.Host, Port: l.Port})
 	}
@@ -61,7 +61,7 @@ func (s *Server) removeRaftVoter(ctx context.Context, r *Request, req *kmsg.Remo
 
 // updateRaftVoter records a controller's endpoints and returns the current leader (KIP-853).
 func (s *Server) updateRaftVoter(ctx context.Context, r *Request, req *kmsg.UpdateRaftVoterRequest) (*kmsg.UpdateRaftVoterResponse, error) {
-	voter := quorum.VoterInfo{Identity: quorum.Identity{NodeID: req.VoterID, DirectoryID: req.VoterDirectoryID}}
+	voter := quorum.VoterInfo{NodeID: req.VoterID, DirectoryID: req.VoterDirectoryID}
 	for _, l := range req.Listeners {
 		voter.Endpoints = append(voter.Endpoints, metadata.Endpoint{Name: l.Name, Host: l.Host, Port: l.Port})
 	}

@@ -90,14 +90,13 @@ func (s *Server) streamsHeartbeat(r *Request, req *kmsg.StreamsGroupHeartbeatReq
 		s.logDisabled(r, err)
 		return nil, err
 	}
-	h := &group.StreamsRequest{Group: req.Group, Principal: r.Caller.Principal, CanDescribe: r.Version >= 1, Creator: s.internalTopicCreator(r), Heartbeat: streams.Heartbeat{
+	h := &group.StreamsRequest{Group: req.Group, Principal: r.Caller.Principal, CanDescribe: r.Version >= 1, Creator: s.internalTopicCreator(r),
 		MemberID: req.MemberID, Epoch: req.MemberEpoch, EndpointEpoch: req.EndpointInformationEpoch, InstanceID: req.InstanceID, Rack: req.RackID,
 		ClientID: r.ClientID, ClientHost: clientHost(r), ProcessID: req.ProcessID, Shutdown: req.ShutdownApplication,
 		Offsets: mapList(req.TaskOffsets, taskOffsetOf), EndOffsets: mapList(req.TaskEndOffsets, taskOffsetOf),
 		Tags: mapList(req.ClientTags, func(t kmsg.StreamsGroupHeartbeatRequestClientTag) streams.KeyValue {
 			return streams.KeyValue{Key: t.Key, Value: t.Value}
-		}),
-	}}
+		})}
 	if req.RebalanceTimeoutMillis != -1 {
 		h.RebalanceTimeout = new(time.Duration(req.RebalanceTimeoutMillis) * time.Millisecond)
 	}
@@ -144,7 +143,7 @@ func mapList[From, To any](list []From, convert func(From) To) []To {
 }
 
 func taskOffsetOf(o kmsg.TaskOffset) streams.TaskOffset {
-	return streams.TaskOffset{Task: streams.Task{Subtopology: o.SubtopologyID, Partition: o.Partition}, Offset: o.Offset}
+	return streams.TaskOffset{Subtopology: o.SubtopologyID, Partition: o.Partition, Offset: o.Offset}
 }
 
 // ownedTasks converts the lists of active, standby and warm-up tasks. It returns nil if they are null.

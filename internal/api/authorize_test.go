@@ -32,7 +32,7 @@ func newAuthorizer(list ...acl.Binding) *acl.Authorizer {
 }
 
 func allowAnyone(op acl.Operation, on acl.ResourceType, name string) acl.Binding {
-	return acl.Binding{Pattern: acl.Pattern{Type: on, Kind: acl.Literal, Name: name}, Principal: acl.WildcardPrincipal, Host: "*", Operation: op, Permission: acl.Allow}
+	return acl.Binding{Type: on, Kind: acl.Literal, Name: name, Principal: acl.WildcardPrincipal, Host: "*", Operation: op, Permission: acl.Allow}
 }
 
 func requestBy(user string, req kmsg.Request) *Request {

@@ -481,7 +481,7 @@ func TestApiVersionsMisrouted(t *testing.T) {
 			t.Errorf("node %d: got error %d and %d keys, want %d", node, resp.ErrorCode, len(resp.ApiKeys), want)
 		}
 	}
-	own, other, none := &n.ClusterID, kmsg.StringPtr("other"), kmsg.StringPtr("")
+	own, other, none := &n.ClusterID, new("other"), new("")
 	f(5, nil, -1, 0)
 	f(5, own, n.NodeID, 0)
 	f(4, other, n.NodeID+1, 0) // version 4 does not have these fields

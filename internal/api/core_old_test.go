@@ -123,7 +123,7 @@ func TestEveryFormat(t *testing.T) {
 func TestKAFKA5360(t *testing.T) {
 	c := oldLog(t, 2).client()
 	c.produce(9, 1, 0, logtest.Values(t, record.BuilderOptions{}, "a", "b", "c", "d", "e"))
-	for v := int16(0); v < 4; v++ {
+	for v := range int16(4) {
 		got := c.fetch(v, 0, 3)
 		if list := values(t, got.RecordBatches, 0); fmt.Sprint(list) != "[d e]" {
 			t.Errorf("version %d: got %v, want d and e", v, list)
@@ -229,7 +229,7 @@ func TestOldFetchSmallLimit(t *testing.T) {
 		want = append(want, fmt.Sprintf("%d%s", i, strings.Repeat("y", 500)))
 	}
 	c.produce(9, 1, 0, logtest.Values(t, record.BuilderOptions{}, want...))
-	for v := int16(0); v < 4; v++ {
+	for v := range int16(4) {
 		if got := c.consume(v, 0, 600); !slices.Equal(got, want) {
 			t.Errorf("version %d: got %d records, want %d", v, len(got), len(want))
 		}
@@ -262,7 +262,7 @@ func TestOldFetchOfMarkers(t *testing.T) {
 	}
 	c.produce(9, 1, 0, logtest.Values(t, record.BuilderOptions{}, "after"))
 	mark()
-	for v := int16(0); v < 4; v++ {
+	for v := range int16(4) {
 		req := fetchRequest(0, 0)
 		req.Topics[0].Partitions[0].PartitionMaxBytes = 200 // two markers at a time
 		got := call[*kmsg.FetchResponse](c, v, req).Topics[0].Partitions[0]
@@ -295,7 +295,7 @@ func TestOldFetchErrors(t *testing.T) {
 	c.produce(9, 1, 0, logtest.Values(t, record.BuilderOptions{}, strings.Repeat("after", 20_000)))
 	f := func(offset int64, want *kerr.Error) {
 		t.Helper()
-		for v := int16(0); v < 4; v++ {
+		for v := range int16(4) {
 			if got := c.fetch(v, 0, offset); got.ErrorCode != want.Code || got.RecordBatches == nil || len(got.RecordBatches) > 0 {
 				t.Errorf("version %d: got error %d, want %d", v, got.ErrorCode, want.Code)
 			}
@@ -306,7 +306,7 @@ func TestOldFetchErrors(t *testing.T) {
 
 	c.produce(9, 1, 1, logtest.Values(t, record.BuilderOptions{}, strings.Repeat("before", 20_000)))
 	c.produce(9, 1, 1, logtest.Values(t, record.BuilderOptions{Codec: record.Zstd}, "v"))
-	for v := int16(0); v < 4; v++ { // the records before the zstd batch, and then the error
+	for v := range int16(4) { // the records before the zstd batch, and then the error
 		got := c.fetch(v, 1, 0)
 		if got.ErrorCode != 0 || len(values(t, got.RecordBatches, 0)) != 1 {
 			t.Errorf("version %d: got %+v", v, got)
@@ -338,7 +338,7 @@ func TestOldFetchOfCorruptBatch(t *testing.T) {
 			t.Fatal(err)
 		}
 		f.Close()
-		for v := int16(0); v < 4; v++ {
+		for v := range int16(4) {
 			if got := c.fetch(v, 0, 0); got.ErrorCode != 0 || fmt.Sprint(values(t, got.RecordBatches, 0)) != "[good]" {
 				t.Errorf("%v: version %d before the corrupt batch: got %+v", codec, v, got)
 			}
@@ -355,7 +355,7 @@ func TestProduceToOldFormat(t *testing.T) {
 		f := func(set []byte, want *kerr.Error) {
 			t.Helper()
 			req := produceRequest(1, 0, set)
-			req.TransactionID = kmsg.StringPtr("payments")
+			req.TransactionID = new("payments")
 			if got := call[*kmsg.ProduceResponse](c, 9, req).Topics[0].Partitions[0].ErrorCode; got != want.Code {
 				t.Errorf("v%d: got error %d, want %d", format, got, want.Code)
 			}

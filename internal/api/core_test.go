@@ -201,7 +201,7 @@ func TestProduceAndFetchEveryVersion(t *testing.T) {
 			t.Errorf("fetch version %d: got records %v", v, list)
 		}
 	}
-	for v := int16(0); v < 4; v++ {
+	for v := range int16(4) {
 		if got := c.fetch(v, 1, 0); got.ErrorCode != 0 || got.HighWatermark != 0 {
 			t.Errorf("fetch version %d of an empty partition: got %+v", v, got)
 		}
@@ -242,7 +242,7 @@ func TestProduceErrors(t *testing.T) {
 		t.Errorf("zstd in version 7: error %d", got.ErrorCode)
 	}
 	req := produceRequest(1, 0, transactional)
-	req.TransactionID = kmsg.StringPtr("payments")
+	req.TransactionID = new("payments")
 	if got := call[*kmsg.ProduceResponse](c, 9, req).Topics[0].Partitions[0].ErrorCode; got != kerr.NotEnoughReplicas.Code {
 		t.Errorf("no coordinator to verify it: got %d", got)
 	}

@@ -201,7 +201,7 @@ func TestForwardFindsNoController(t *testing.T) {
 		}()
 		began = time.Now()
 		decides, deletion := &deletingController{}, kmsg.NewPtrDeleteTopicsRequest()
-		d.Controller, deletion.Topics = decides, []kmsg.DeleteTopicsRequestTopic{{Topic: kmsg.StringPtr("orders")}}
+		d.Controller, deletion.Topics = decides, []kmsg.DeleteTopicsRequestTopic{{Topic: new("orders")}}
 		roundTrip[kmsg.DeleteTopicsResponse](t, New(d), 6, deletion)
 		if decides.deleted != 1 || time.Since(began) > 2*time.Second {
 			t.Errorf("after %v the local controller has deleted %d topics", time.Since(began), decides.deleted)
@@ -225,7 +225,7 @@ func TestForwardFollowsTheController(t *testing.T) {
 		d.Controller, d.Active = &inactiveController{}, to
 		d.Mode = mode.Voter
 		req := kmsg.NewPtrDeleteTopicsRequest()
-		req.Topics = []kmsg.DeleteTopicsRequestTopic{{Topic: kmsg.StringPtr("orders")}}
+		req.Topics = []kmsg.DeleteTopicsRequestTopic{{Topic: new("orders")}}
 		if got := roundTrip[kmsg.DeleteTopicsResponse](t, New(d), 6, req).Topics[0]; got.ErrorCode != 0 || to.requests != 2 || decides.deleted != 1 {
 			t.Errorf("%+v after %d requests, %d topics were deleted", got, to.requests, decides.deleted)
 		}

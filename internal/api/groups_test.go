@@ -89,7 +89,7 @@ func mustJoin(t *testing.T, s *Server, version int16, group string) (string, int
 	}
 	sync := kmsg.NewPtrSyncGroupRequest()
 	sync.Group, sync.MemberID, sync.Generation = group, resp.MemberID, resp.Generation
-	sync.ProtocolType, sync.Protocol = kmsg.StringPtr("consumer"), kmsg.StringPtr("range")
+	sync.ProtocolType, sync.Protocol = new("consumer"), new("range")
 	sync.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: resp.MemberID, MemberAssignment: []byte("mine")}}
 	synced := roundTrip[kmsg.SyncGroupResponse](t, s, min(version, 5), sync)
 	if synced.ErrorCode != 0 || string(synced.MemberAssignment) != "mine" {
@@ -188,7 +188,7 @@ func newCommit(group string) *kmsg.OffsetCommitRequest {
 		t := kmsg.OffsetCommitRequestTopic{Topic: name, TopicID: [16]byte{15: byte(id)}}
 		for p := range int32(2) {
 			t.Partitions = append(t.Partitions, kmsg.OffsetCommitRequestTopicPartition{
-				Partition: p, Offset: 5, LeaderEpoch: 3, Metadata: kmsg.StringPtr("note"),
+				Partition: p, Offset: 5, LeaderEpoch: 3, Metadata: new("note"),
 			})
 		}
 		req.Topics = append(req.Topics, t)

@@ -124,7 +124,7 @@ func TestNotController(t *testing.T) {
 	create.Topics = []kmsg.CreateTopicsRequestTopic{newTestTopic("new", 1)}
 	f("CreateTopics", roundTrip[kmsg.CreateTopicsResponse](t, s, 7, create).Topics[0].ErrorCode)
 	remove := kmsg.NewPtrDeleteTopicsRequest()
-	remove.Topics = []kmsg.DeleteTopicsRequestTopic{{Topic: kmsg.StringPtr("orders")}}
+	remove.Topics = []kmsg.DeleteTopicsRequestTopic{{Topic: new("orders")}}
 	f("DeleteTopics", roundTrip[kmsg.DeleteTopicsResponse](t, s, 6, remove).Topics[0].ErrorCode)
 	grow := kmsg.NewPtrCreatePartitionsRequest()
 	grow.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: "orders", Count: 5}}

@@ -34,8 +34,8 @@ func fillRandomly(v reflect.Value, rng *rand.Rand) {
 			}
 			return
 		}
-		for i := range v.NumField() {
-			fillRandomly(v.Field(i), rng)
+		for _, field := range v.Fields() {
+			fillRandomly(field, rng)
 		}
 	case reflect.Array:
 		fillRandomly(v.Index(0), rng)
@@ -112,8 +112,8 @@ func clearTags(v reflect.Value) {
 			clearTags(v.Index(i))
 		}
 	case v.Kind() == reflect.Struct:
-		for i := range v.NumField() {
-			clearTags(v.Field(i))
+		for _, field := range v.Fields() {
+			clearTags(field)
 		}
 	}
 }

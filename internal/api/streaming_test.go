@@ -72,9 +72,9 @@ func TestOffsetFetchEncodesLikeKmsg(t *testing.T) {
 	a, long := s.apis[kmsg.OffsetFetch], strings.Repeat("m", 200)
 	groups := []fetchedGroup{{
 		id: "g", errorCode: 16,
-		Fetched: group.Fetched{Topics: []group.TopicOffsets{{Topic: "t", ID: uuid.UUID{1}, Offsets: []group.PartitionOffset{
+		Topics: []group.TopicOffsets{{Topic: "t", ID: uuid.UUID{1}, Offsets: []group.PartitionOffset{
 			{Partition: 2, LeaderEpoch: 3, Offset: 4, Metadata: long}, {Partition: 5, Err: group.ErrUnstableOffsetCommit},
-		}}}},
+		}}},
 		failed: []unfetchedTopic{{&kmsg.OffsetFetchRequestGroupTopic{Topic: "u", TopicID: uuid.UUID{6}, Partitions: []int32{7}}, 29}},
 	}, {id: "h"}}
 

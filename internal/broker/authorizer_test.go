@@ -109,7 +109,7 @@ func (f *securedCluster) changeACLs(list []acl.Binding, b *Broker, rng *rand.Ran
 		return slices.Delete(list, i, i+1)
 	}
 	x := acl.Binding{
-		Pattern:   acl.Pattern{Type: acl.Topic, Kind: acl.Literal + acl.PatternType(rng.IntN(2)), Name: aclNames[rng.IntN(len(aclNames))]},
+		Type: acl.Topic, Kind: acl.Literal + acl.PatternType(rng.IntN(2)), Name: aclNames[rng.IntN(len(aclNames))],
 		Principal: aclUsers[rng.IntN(len(aclUsers))], Host: "*", Operation: acl.All + acl.Operation(rng.IntN(3)), Permission: min(acl.Allow, acl.Deny+acl.Permission(rng.IntN(4))),
 	}
 	_, err := b.controller.CreateACLs(f.Context(), []acl.Binding{x})

@@ -171,7 +171,7 @@ func TestTruncatedRequests(t *testing.T) {
 	w := watch(t, b)
 	c := dial(t, b)
 	meta := kmsg.NewPtrMetadataRequest()
-	meta.Topics = []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr("t")}}
+	meta.Topics = []kmsg.MetadataRequestTopic{{Topic: new("t")}}
 	commit := kmsg.NewPtrOffsetCommitRequest()
 	commit.Group = "g"
 	commit.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1}}}}

@@ -134,7 +134,7 @@ func TestShareGroupAuthorization(t *testing.T) {
 		l.create("secret", nil)
 		bob, admin := l.client(nil, as("bob")).Broker(1), l.client(nil, as("admin")).Broker(1)
 		allow := func(op acl.Operation, on acl.ResourceType, name string) {
-			_, err := l.controller.CreateACLs(l.Context(), []acl.Binding{{Pattern: acl.Pattern{Type: on, Kind: acl.Literal, Name: name}, Principal: "User:bob", Host: "*", Operation: op, Permission: acl.Allow}})
+			_, err := l.controller.CreateACLs(l.Context(), []acl.Binding{{Type: on, Kind: acl.Literal, Name: name, Principal: "User:bob", Host: "*", Operation: op, Permission: acl.Allow}})
 			l.Must(err)
 			synctest.Wait()
 		}

@@ -317,7 +317,7 @@ func TestStreamsAuthorization(t *testing.T) {
 		l.create("__consumer_offsets", nil)
 		bob := l.client(nil, as("bob")).Broker(1)
 		allow := func(op acl.Operation, on acl.ResourceType, name string) {
-			_, err := l.controller.CreateACLs(l.Context(), []acl.Binding{{Pattern: acl.Pattern{Type: on, Kind: acl.Literal, Name: name}, Principal: "User:bob", Host: "*", Operation: op, Permission: acl.Allow}})
+			_, err := l.controller.CreateACLs(l.Context(), []acl.Binding{{Type: on, Kind: acl.Literal, Name: name, Principal: "User:bob", Host: "*", Operation: op, Permission: acl.Allow}})
 			l.Must(err)
 			synctest.Wait()
 		}

@@ -52,7 +52,7 @@ func TestCleanOverHTTP(t *testing.T) {
 	f(http.StatusForbidden, "/clean", "X-Forwarded-For", "192.0.2.1") // the Kafka listener is only for this machine
 	f(http.StatusMethodNotAllowed, "/decide")
 	f(http.StatusOK, "/clean")
-	if err := b.entrance(b.settings.Now()).MayAlterTopic(web.Remote{Browser: web.Browser{Peer: netip.MustParseAddr("192.0.2.1")}}, "t"); err == nil {
+	if err := b.entrance(b.settings.Now()).MayAlterTopic(web.Remote{Peer: netip.MustParseAddr("192.0.2.1")}, "t"); err == nil {
 		t.Error("a client that cannot reach the Kafka listener may compact")
 	}
 }

@@ -49,8 +49,7 @@ func TestCanonical(t *testing.T) {
 		}
 		got, err := k.canonical(value)
 		if want == "" {
-			var wrong *ValueError
-			if !errors.As(err, &wrong) {
+			if _, ok := errors.AsType[*ValueError](err); !ok {
 				t.Errorf("%s=%s: got %q, want an error", name, value, got)
 			}
 			return

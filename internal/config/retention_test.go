@@ -10,7 +10,7 @@ import (
 // retention parses "key=value key=value".
 func retention(text string) Retention {
 	r := Retention{}
-	for _, setting := range strings.Fields(text) {
+	for setting := range strings.FieldsSeq(text) {
 		key, value, _ := strings.Cut(setting, "=")
 		r[key] = value
 	}

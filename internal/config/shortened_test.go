@@ -8,7 +8,7 @@ import (
 
 func retentionWith(settings string) Retention {
 	own := map[string]string{}
-	for _, s := range strings.Fields(settings) {
+	for s := range strings.FieldsSeq(settings) {
 		key, value, _ := strings.Cut(s, "=")
 		own[key] = value
 	}

@@ -16,11 +16,9 @@ import (
 // BindingOf returns the ACL that a record holds.
 func BindingOf(r *metadata.AccessControlEntryRecord) acl.Binding {
 	return acl.Binding{
-		Pattern: acl.Pattern{
-			Type: acl.ResourceType(r.ResourceType),
-			Kind: acl.PatternType(r.PatternType),
-			Name: r.ResourceName,
-		},
+		Type:       acl.ResourceType(r.ResourceType),
+		Kind:       acl.PatternType(r.PatternType),
+		Name:       r.ResourceName,
 		Principal:  security.Principal(r.Principal),
 		Host:       r.Host,
 		Operation:  acl.Operation(r.Operation),

@@ -3,7 +3,6 @@ package controller
 import (
 	"testing"
 
-	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 )
@@ -20,7 +19,7 @@ func TestLocalGroupConfigOverridesEqualValue(t *testing.T) {
 			t.Errorf("got follows=%t, want %t", got, follows)
 		}
 	}
-	f(true, mirrorstate.Record(mirrorstate.MirrorKey("m"), mirrorstate.Mirror{Definition: mirroring.Definition{Topics: ".*", Groups: ".*"}}), mirrorstate.Record(source.Key(), source),
+	f(true, mirrorstate.Record(mirrorstate.MirrorKey("m"), mirrorstate.Mirror{Topics: ".*", Groups: ".*"}), mirrorstate.Record(source.Key(), source),
 		&metadata.ConfigRecord{ResourceType: metadata.ResourceGroup, ResourceName: "g", Name: "k", Value: new("v")})
 	f(false, localGroupConfigs(img, source.Resource(), []metadata.Record{&metadata.ConfigRecord{Name: "k", Value: new("v")}})...)
 	f(true, localGroupConfigs(img, source.Resource(), []metadata.Record{&metadata.ConfigRecord{Name: "k"}})...)

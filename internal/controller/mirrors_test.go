@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
@@ -35,7 +34,7 @@ func TestMirrorGuards(t *testing.T) {
 		_, err := c.RegisterBroker(t.Context(), r)
 		want(what, err, text)
 	}
-	create := mirrorstate.Change{Create: &mirrorstate.Mirror{Definition: mirroring.Definition{Bootstrap: []string{"source:9092"}, Topics: ".*"}}}
+	create := mirrorstate.Change{Create: &mirrorstate.Mirror{Bootstrap: []string{"source:9092"}, Topics: ".*"}}
 	register("earlier release", earlier, "")
 	change("create beside it", create, "without mirroring")
 	register("upgrade", current, "")

@@ -206,7 +206,7 @@ func (e *repairEdit) follow(s *schedule, limit int, nowMs int64) (used int) {
 			continue
 		}
 		if e.state.working(s.Reason) == nil {
-			e.state.Plan = &repairPlan{Cause: selfrepair.Cause{Reason: s.Reason}, StartedMs: nowMs}
+			e.state.Plan = &repairPlan{Reason: s.Reason, StartedMs: nowMs}
 		}
 		e.state.Plan.Brokers = union(e.state.Plan.Brokers, s.Brokers)
 		if s.Reason == selfrepair.AbsentBroker { // if it returns, it gets its share again

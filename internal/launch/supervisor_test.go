@@ -72,7 +72,7 @@ func (f *fakeService) after(change func(), want ...string) {
 }
 
 func statusOf(state web.State, work int64, waits bool, reasons ...string) broker.Status {
-	return broker.Status{Health: web.Health{State: state}, Progress: reasons, Work: work, WaitsForPeers: waits}
+	return broker.Status{State: state, Progress: reasons, Work: work, WaitsForPeers: waits}
 }
 
 func TestSupervisorFollowsLifecycle(t *testing.T) {

@@ -33,7 +33,7 @@ func TestUvarint(t *testing.T) {
 
 // A record that is truncated at any byte is rejected.
 func TestDecodeTruncated(t *testing.T) {
-	for _, r := range append(newTopic("t", 1, 1), NewPartitionChangeRecord(), NewRegisterBrokerRecord(), &ConfigRecord{Name: "n", Value: text("v")}) {
+	for _, r := range append(newTopic("t", 1, 1), NewPartitionChangeRecord(), NewRegisterBrokerRecord(), &ConfigRecord{Name: "n", Value: new("v")}) {
 		b := Append(nil, r, LevelCurrent)
 		for n := range b {
 			if _, err := Decode(b[:n]); !errors.Is(err, ErrCorrupt) {

@@ -109,13 +109,13 @@ func (g *generator) config(topic *Topic) []Record {
 		r.ResourceType, r.ResourceName = ResourceTopic, topic.Name
 	}
 	if n := g.draw(3); n > 0 {
-		r.Value = text(fmt.Sprint(n))
+		r.Value = new(fmt.Sprint(n))
 	}
 	return []Record{r}
 }
 
 func (g *generator) other() []Record {
-	user, n := text("alice"), byte(g.draw(2))
+	user, n := new("alice"), byte(g.draw(2))
 	return [][]Record{
 		{&FeatureLevelRecord{Name: "f", FeatureLevel: int16(n)}},
 		{&ProducerIdsRecord{NextProducerID: int64(1000 * g.draw(3))}},
@@ -240,7 +240,7 @@ func TestDiff(t *testing.T) {
 func TestDiffDeletes(t *testing.T) {
 	img, _ := mustApply(t, NewImage("c"), newTopic("a", 1, 2)...)
 	img, _ = mustApply(t, img,
-		&ConfigRecord{ResourceType: ResourceTopic, ResourceName: "a", Name: "k", Value: text("v")}, &RegisterBrokerRecord{BrokerID: 4},
+		&ConfigRecord{ResourceType: ResourceTopic, ResourceName: "a", Name: "k", Value: new("v")}, &RegisterBrokerRecord{BrokerID: 4},
 		&FeatureLevelRecord{Name: "f", FeatureLevel: 1}, &ProducerIdsRecord{NextProducerID: 5}, &AccessControlEntryRecord{ID: id(1)},
 		&UserScramCredentialRecord{Name: "u"}, &DelegationTokenRecord{TokenID: "t"}, &ClientQuotaRecord{Key: "k", Value: 1},
 	)

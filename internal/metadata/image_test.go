@@ -17,7 +17,8 @@ import (
 
 func id(n byte) uuid.UUID { return uuid.UUID{0: 1, 15: n} }
 
-func text(s string) *string { return &s }
+//go:fix inline
+func text(s string) *string { return new(s) }
 
 func newTopic(name string, n byte, partitions int) []Record {
 	records := []Record{&TopicRecord{Name: name, TopicID: id(n)}}
@@ -136,7 +137,7 @@ func TestConfigs(t *testing.T) {
 		return &ConfigRecord{ResourceType: ResourceTopic, ResourceName: "a", Name: key, Value: value}
 	}
 	img, _ := mustApply(t, NewImage(""), newTopic("a", 1, 1)...)
-	one, delta := mustApply(t, img, set("retention.ms", text("1")), set("cleanup.policy", text("compact")))
+	one, delta := mustApply(t, img, set("retention.ms", new("1")), set("cleanup.policy", new("compact")))
 	if !slices.Equal(delta.Configs, []ConfigResource{resource}) || len(one.TopicConfigs("a")) != 2 || img.TopicConfigs("a") != nil {
 		t.Errorf("configs %v, delta %v", one.TopicConfigs("a"), delta.Configs)
 	}
@@ -148,7 +149,7 @@ func TestConfigs(t *testing.T) {
 	if three.Configs(resource) != nil || !slices.Equal(delta.Configs, []ConfigResource{resource}) {
 		t.Errorf("configs of a deleted topic: %v", three.Configs(resource))
 	}
-	four, _ := mustApply(t, two, set("cleanup.policy", nil), set("x", text("y")), set("x", nil))
+	four, _ := mustApply(t, two, set("cleanup.policy", nil), set("x", new("y")), set("x", nil))
 	if four.Configs(resource) != nil {
 		t.Errorf("the empty set remains: %v", four.Configs(resource))
 	}
@@ -178,7 +179,7 @@ func TestBrokers(t *testing.T) {
 }
 
 func TestClientQuotas(t *testing.T) {
-	entity := []EntityData{{EntityType: "user", EntityName: text("alice")}, {EntityType: "client-id"}}
+	entity := []EntityData{{EntityType: "user", EntityName: new("alice")}, {EntityType: "client-id"}}
 	swapped := []EntityData{entity[1], entity[0]}
 	img, _ := mustApply(t, NewImage(""), &ClientQuotaRecord{Entity: entity, Key: "producer_byte_rate", Value: 5})
 	if q := img.ClientQuota(QuotaKeyOf(swapped)); q == nil || q.Limits["producer_byte_rate"] != 5 {
@@ -257,7 +258,7 @@ func TestRandomImages(t *testing.T) {
 					continue
 				}
 				records = append(records, &PartitionRecord{TopicID: ids[name], PartitionID: int32(model[name]), Replicas: []int32{1}, ISR: []int32{1}, Leader: 1},
-					&ConfigRecord{ResourceType: ResourceTopic, ResourceName: name, Name: "k", Value: text("v")})
+					&ConfigRecord{ResourceType: ResourceTopic, ResourceName: name, Name: "k", Value: new("v")})
 				model[name]++
 			}
 			before := snapshotOf(img)

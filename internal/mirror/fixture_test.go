@@ -82,7 +82,7 @@ func newFixture(t *testing.T) *fixture {
 		Replicas: replica.NewManager(replica.Options{NodeID: 1, Logs: logs, LogConfig: func(string) commitlog.Config { return commitlog.DefaultConfig() }}),
 		Now:      time.Now, Logger: slog.New(slog.NewTextHandler(&f.logged, nil)),
 	})
-	f.mirror = mirrorstate.Mirror{Definition: mirroring.Definition{Bootstrap: []string{"1:9092"}, Topics: "t|u"}, SourceClusterID: "source", Created: 1}
+	f.mirror = mirrorstate.Mirror{Bootstrap: []string{"1:9092"}, Topics: "t|u", SourceClusterID: "source", Created: 1}
 	f.topic = mirrorstate.Topic{Mirror: "m", State: mirroring.Mirroring, Since: ago(0)}
 	f.l = &link{m: m}
 	f.apply(slices.Concat(topicRecords("t", idT, 1), f.records(), []metadata.Record{brokerRecord(1)})...)
@@ -283,7 +283,7 @@ func openTransaction(f *fixture) {
 
 // sourceIsCopy makes t a read-only copy at the source, with the given lag.
 func sourceIsCopy(lag int64) func(*fixture) {
-	status := mirroring.Topic{Name: "t", State: mirroring.Mirroring, Progress: mirroring.Progress{Lag: mirroring.Lag{Records: &lag}}}
+	status := mirroring.Topic{Name: "t", State: mirroring.Mirroring, Lag: mirroring.Lag{Records: &lag}}
 	body, _ := json.Marshal(mirroring.Response{Mirrors: []mirroring.Mirror{{Name: "third", Topics: []mirroring.Topic{status}}}})
 	return func(f *fixture) {
 		onResponse(f.remote, func(_ int32, r *kmsg.DescribeClusterResponse) { r.UnknownTags.Set(extension.MirrorTag, body) })

@@ -220,7 +220,7 @@ func (p *planner) checkReads(ctx context.Context) {
 		}
 		names[id] = t.Name
 		at := t.Partitions[n]
-		byLeader[at.Leader] = append(byLeader[at.Leader], replica.RequestedPartition{PartitionID: replica.PartitionID{TopicID: id, Index: int32(n)}, LeaderEpoch: at.Epoch})
+		byLeader[at.Leader] = append(byLeader[at.Leader], replica.RequestedPartition{TopicID: id, Index: int32(n), LeaderEpoch: at.Epoch})
 	}
 	leaders := slices.Collect(maps.Keys(byLeader))
 	p.m.pool.Each(len(leaders), func(i int) {

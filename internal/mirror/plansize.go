@@ -121,7 +121,7 @@ func (p *planner) sample(ctx context.Context, t *source.Topic, partition int32, 
 	id := cmp.Or(t.ID, uuid.UUID{1}) // a source without topic IDs is asked by name
 	leader := p.cluster.Leader(at.Leader, func(uuid.UUID) (string, bool) { return t.Name, t.ID.IsZero() })
 	defer leader.Close()
-	requested := replica.RequestedPartition{PartitionID: replica.PartitionID{TopicID: id, Index: partition}, Offset: offset, LeaderEpoch: at.Epoch, LastEpoch: -1}
+	requested := replica.RequestedPartition{TopicID: id, Index: partition, Offset: offset, LeaderEpoch: at.Epoch, LastEpoch: -1}
 	resp, err := leader.Fetch(ctx, &replica.LeaderFetch{
 		MaxWait: statusTimeout, MinBytes: 1, MaxBytes: sampleBytes, PartitionMax: sampleBytes,
 		SessionEpoch: replica.FinalEpoch, Partitions: []replica.RequestedPartition{requested},

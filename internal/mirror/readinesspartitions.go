@@ -47,7 +47,7 @@ type tallies struct {
 func newTallies(mirror string) *tallies {
 	t, describe := new(tallies), "run gregor mirror describe "+mirror+" ("+manual+")"
 	of := func(code problem.Code, cause, remedy string) *tally {
-		t.all = append(t.all, &tally{finding: finding{Problem: code.New(cause, remedy)}})
+		t.all = append(t.all, &tally{Problem: code.New(cause, remedy)})
 		return t.all[len(t.all)-1]
 	}
 	t.failed = of(problem.MirrorFailed, "partitions that have failed and keep their records", recoverRemedy(mirror))

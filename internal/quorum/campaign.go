@@ -174,8 +174,8 @@ func (c *campaign) begin() (others []raft.ServerAddress) {
 // changes neither the log nor the vote, and raft ignores it in a later term.
 func (c *campaign) forgetLeader() bool {
 	heartbeat := &raft.AppendEntriesRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax},
-		Term:      uint64(c.last.Epoch),
+		ProtocolVersion: raft.ProtocolVersionMax,
+		Term:            uint64(c.last.Epoch),
 	}
 	resp, _ := c.w.t.call(heartbeat).(*raft.AppendEntriesResponse)
 	return resp != nil && resp.Success

@@ -61,7 +61,7 @@ func (c *cluster) start(ids ...int32) {
 		_, n.transport = raft.NewInmemTransportWithTimeout(metalog.AddressOf(id), time.Second)
 		o := options(n.fs, n.dir)
 		o.NodeID, o.SnapshotBytes = id, 4<<10
-		o.peers = &peers{Peers: Peers{Tuning: quickTuning.withDefaults()}, voters: c.ids, transport: n.transport, trailing: 4}
+		o.peers = &peers{Tuning: quickTuning.withDefaults(), voters: c.ids, transport: n.transport, trailing: 4}
 		q, err := Open(o)
 		if err != nil {
 			c.t.Fatal(err)
@@ -450,7 +450,7 @@ func TestVotersInTheLog(t *testing.T) {
 // voterInfo returns the details of a voter.
 func voterInfo(id int32, directory byte) VoterInfo {
 	return VoterInfo{
-		Identity:  Identity{NodeID: id, DirectoryID: uuid.UUID{byte(id), directory}},
+		NodeID: id, DirectoryID: uuid.UUID{byte(id), directory},
 		Endpoints: []metadata.Endpoint{{Name: "CONTROLLER", Host: "h", Port: uint16(id)}},
 	}
 }

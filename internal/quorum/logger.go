@@ -69,16 +69,17 @@ func (l *raftLogger) log(level slog.Level, message string, args []any) {
 	if !l.logger.Enabled(context.Background(), level) {
 		return
 	}
-	key := message
+	var key strings.Builder
+	key.WriteString(message)
 	attrs := []slog.Attr{slog.String("from", "raft")}
 	for ; len(args) >= 2; args = args[2:] {
 		name, value := fmt.Sprint(args[0]), fmt.Sprint(args[1])
 		attrs = append(attrs, slog.String(name, value))
 		if name == "peer" || name == "target" || name == "server-id" {
-			key += " " + value
+			key.WriteString(" " + value)
 		}
 	}
-	if repeated, due := l.due(key); due {
+	if repeated, due := l.due(key.String()); due {
 		if repeated > 0 {
 			attrs = append(attrs, slog.Int("repeated", repeated))
 		}

@@ -37,7 +37,7 @@ func (q *Quorum) KRaftVersion() int16 { return q.log.KRaftVersion() }
 func (q *Quorum) staticVoterInfos() (list []VoterInfo) {
 	p := q.opts.peers
 	for _, id := range q.log.StaticVoterIDs() {
-		s := VoterInfo{Identity: Identity{NodeID: id}}
+		s := VoterInfo{NodeID: id}
 		address, _, _ := q.locate(id)
 		if host, port, ok := SplitAddress(address); ok {
 			s.Endpoints = []metadata.Endpoint{{Name: p.Endpoints[0].Name, Host: host, Port: port}}

@@ -70,7 +70,7 @@ func TestOnlyVoterReachesLearnerOfLaterEpoch(t *testing.T) {
 		}
 		time.Sleep(3 * time.Second)
 		later := leader.raft.CurrentTerm() + 3
-		learner.network.call(&raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: later})
+		learner.network.call(&raft.AppendEntriesRequest{ProtocolVersion: raft.ProtocolVersionMax, Term: later})
 		for range 10 {
 			if err := leader.UpdateVoter(t.Context(), info); !errors.Is(err, ErrVoterNotFound) {
 				t.Fatal(err)

@@ -136,7 +136,7 @@ func (o *Options) resolve() mode.Mode {
 	switch {
 	case o.peers == nil:
 		// A standalone node uses the fetch timeout only as the deadline of its disk.
-		o.peers = newPeers(Peers{Tuning: Tuning{FetchTimeout: standaloneDiskDeadline}})
+		o.peers = newPeers(Peers{FetchTimeout: standaloneDiskDeadline})
 		return mode.Standalone
 	case o.peers.Source != nil:
 		return mode.Observer

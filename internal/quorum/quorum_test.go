@@ -186,7 +186,7 @@ func TestSnapshots(t *testing.T) {
 		o := options(fsys, dir)
 		o.SnapshotBytes = 4 << 10
 		q := mustOpen(t, o)
-		for n := 0; n < 400; n++ { // 300 KiB
+		for n := range 400 { // 300 KiB
 			mustPropose(t, q, metatest.TopicRecords(n%20)...)
 			mustPropose(t, q, &metadata.RemoveTopicRecord{TopicID: metatest.TopicID(n % 20)})
 		}

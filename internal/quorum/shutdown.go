@@ -23,8 +23,8 @@ func (q *Quorum) Shutdown(ctx context.Context) error {
 func (q *Quorum) abandonVoters() {
 	if q.raft.State() == raft.Leader {
 		q.network.call(&raft.AppendEntriesRequest{
-			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax},
-			Term:      q.raft.CurrentTerm(),
+			ProtocolVersion: raft.ProtocolVersionMax,
+			Term:            q.raft.CurrentTerm(),
 		})
 	}
 	q.link.Close()

@@ -24,9 +24,8 @@ func newStandaloneTransport(addr raft.ServerAddress) *standaloneTransport {
 // The only voter wins at once.
 func (t *standaloneTransport) electNow(id raft.ServerID) {
 	t.requests <- raft.RPC{
-		Command: &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{
-			ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(t.addr),
-		}},
+		Command: &raft.TimeoutNowRequest{
+			ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(t.addr)},
 		RespChan: make(chan raft.RPCResponse, 1),
 	}
 }

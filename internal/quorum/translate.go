@@ -176,7 +176,7 @@ func (q *Quorum) translateSnapshot(r *raft.InstallSnapshotRequest) {
 func (t *networkTransport) beginInstall() error {
 	t.betweenRequests(func() { t.installing.Store(true) })
 	// raft handles requests in order, so its response shows that the earlier ones are done. Term 0 has no effect.
-	barrier := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+	barrier := &raft.AppendEntriesRequest{ProtocolVersion: raft.ProtocolVersionMax}
 	if t.call(barrier) == nil {
 		return errRaftBusy
 	}

@@ -195,8 +195,8 @@ type simFetch struct {
 func (n *simNode) nextRequest() simFetch {
 	v := n.view()
 	f := simFetch{
-		FollowerFetch: FollowerFetch{Follower: Follower{n.id, n.c.brokers[n.id].Epoch}, Offset: NextFetch(n.log.latestEpoch(), v), LogStart: n.log.start},
-		epoch:         n.state.LeaderEpoch, lastEpoch: n.log.latestEpoch(),
+		Follower: Follower{n.id, n.c.brokers[n.id].Epoch}, Offset: NextFetch(n.log.latestEpoch(), v), LogStart: n.log.start,
+		epoch: n.state.LeaderEpoch, lastEpoch: n.log.latestEpoch(),
 	}
 	return f
 }

@@ -222,8 +222,8 @@ func (f *fetcher) takeChanges() {
 			delete(f.followed, id)
 		} else {
 			f.followed[id] = &followedPartition{
-				fetchState: fetchState{LeaderEpoch: c.epoch, assignment: c.assignment},
-				p:          c.p,
+				LeaderEpoch: c.epoch, assignment: c.assignment,
+				p: c.p,
 			}
 			f.agenda.touch(f.followed[id])
 		}

@@ -39,7 +39,7 @@ func TestFetcherVisitsOnlyChangedPartitions(t *testing.T) {
 				}
 			})
 			var watched atomic.Pointer[fetcher]
-			l := &partialLeader{rejectingLeader: rejectingLeader{each: err}}
+			l := &partialLeader{each: err}
 			l.observe = func(q *LeaderFetch) {
 				if f := watched.Load(); f != nil && q == &f.request {
 					visits += len(f.requested)

@@ -51,8 +51,8 @@ func (m *Manager) AdvancedLogs() (reports []bestlog.Report) {
 			return // the log of a mirror can go back, after a drill
 		}
 		if reached := log.Offsets().HighWatermark; reached-s.assigned.UsedOffsets >= topic.OffsetStep {
-			r := bestlog.Report{TopicID: p.TopicID(), Partition: p.index, LeaderEpoch: s.LeaderEpoch}
-			r.HighWatermark = reached
+			r := bestlog.Report{TopicID: p.TopicID(), Partition: p.index, LeaderEpoch: s.LeaderEpoch,
+				HighWatermark: reached}
 			reports = append(reports, r)
 		}
 	})

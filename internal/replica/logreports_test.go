@@ -6,7 +6,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/bestlog"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
-	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
 func TestLogPosition(t *testing.T) {
@@ -14,7 +13,7 @@ func TestLogPosition(t *testing.T) {
 		t.Helper()
 		var ranges []commitlog.Quarantined
 		for _, r := range corrupt {
-			ranges = append(ranges, commitlog.Quarantined{Damage: segment.Damage{First: r[0], End: r[1]}})
+			ranges = append(ranges, commitlog.Quarantined{First: r[0], End: r[1]})
 		}
 		if got := logPosition(&commitlog.Offsets{LogStart: start, End: 100}, epochs, ranges, false); got != want {
 			t.Errorf("%s: got %+v, want %+v", name, got, want)

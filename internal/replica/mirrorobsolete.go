@@ -93,7 +93,7 @@ func (r Reference) fetch(ctx context.Context, p *Partition, at *referencePositio
 		LastEpoch:   -1,
 	}
 	a, err := r.Leader.Fetch(ctx, &LeaderFetch{
-		Follower:     Follower{ID: -1, BrokerEpoch: NoBrokerEpoch},
+		ID: -1, BrokerEpoch: NoBrokerEpoch,
 		MaxBytes:     maxBytes,
 		PartitionMax: maxBytes,
 		SessionEpoch: FinalEpoch,

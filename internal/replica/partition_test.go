@@ -165,7 +165,7 @@ func TestRecordFetch(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		fetch := FollowerFetch{Follower: Follower{ID: id, BrokerEpoch: NoBrokerEpoch}, Offset: offset, LogStart: logStart}
+		fetch := FollowerFetch{ID: id, BrokerEpoch: NoBrokerEpoch, Offset: offset, LogStart: logStart}
 		gotLow, gotChanged, _, err := p.recordFetch(log, s, fetch, 2)
 		wantError(t, err, wantErr)
 		if gotLow != low || gotChanged != changed {

@@ -139,7 +139,7 @@ func findSession(in *sync.Map, key any) *Session {
 // Open starts a session with copies of the partitions of a full fetch. It returns nil if the cache has no room. The
 // first incremental request must have epoch 1.
 func (c *Sessions) Open(parts []FetchPartition, useIDs, privileged bool) *Session {
-	s := c.add(&Session{useIDs: useIDs, sessionUse: sessionUse{privileged: privileged}}, len(parts))
+	s := c.add(&Session{useIDs: useIDs, privileged: privileged}, len(parts))
 	for i := 0; s != nil && i < len(parts); i++ {
 		s.Update(&parts[i])
 	}
@@ -151,7 +151,7 @@ func (c *Sessions) Open(parts []FetchPartition, useIDs, privileged bool) *Sessio
 func (c *Sessions) OfConnection(conn context.Context, size int, useIDs bool) *Session {
 	s := findSession(&c.byConnection, conn)
 	if s == nil {
-		return c.add(&Session{useIDs: useIDs, ofConnection: true, sessionUse: sessionUse{key: conn}}, size)
+		return c.add(&Session{useIDs: useIDs, ofConnection: true, key: conn}, size)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

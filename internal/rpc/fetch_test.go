@@ -26,7 +26,7 @@ func id(topic byte, index int32) replica.PartitionID {
 
 func sampleFetch() *replica.LeaderFetch {
 	return &replica.LeaderFetch{
-		Follower: replica.Follower{ID: 7, BrokerEpoch: 1 << 40}, MaxWait: 500 * time.Millisecond, MinBytes: 1, MaxBytes: 10 << 20, PartitionMax: 1 << 20,
+		ID: 7, BrokerEpoch: 1 << 40, MaxWait: 500 * time.Millisecond, MinBytes: 1, MaxBytes: 10 << 20, PartitionMax: 1 << 20,
 		SessionID: 99, SessionEpoch: 3,
 		Partitions: []replica.RequestedPartition{
 			{PartitionID: id(1, 0), Offset: 5, LogStart: 2, LeaderEpoch: 4, LastEpoch: 3},

@@ -93,7 +93,7 @@ func (r *FetchResponse) ReadFrom(body []byte) error {
 }
 
 func (r *FetchResponse) readPartition(d *wire.Decoder, topic uuid.UUID) replica.ResponsePartition {
-	p := replica.ResponsePartition{PartitionID: replica.PartitionID{TopicID: topic, Index: d.Int32()}, LogStart: -1}
+	p := replica.ResponsePartition{TopicID: topic, Index: d.Int32(), LogStart: -1}
 	p.Err = r.errorFor(d.Int16())
 	p.HighWatermark = d.Int64()
 	d.Int64() // last stable offset; the follower computes its own

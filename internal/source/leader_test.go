@@ -53,10 +53,10 @@ func echoFetch(req kmsg.Request, resp kmsg.Response) wire.Message {
 }
 
 func fetchOf(sessionEpoch int32, id uuid.UUID, offset int64, partitions ...int32) *replica.LeaderFetch {
-	q := &replica.LeaderFetch{Follower: replica.Follower{ID: 7}, MaxWait: time.Second, MinBytes: 1, MaxBytes: 1000, PartitionMax: 100, SessionEpoch: sessionEpoch}
+	q := &replica.LeaderFetch{ID: 7, MaxWait: time.Second, MinBytes: 1, MaxBytes: 1000, PartitionMax: 100, SessionEpoch: sessionEpoch}
 	for _, index := range partitions {
 		q.Partitions = append(q.Partitions, replica.RequestedPartition{
-			PartitionID: replica.PartitionID{TopicID: id, Index: index}, Offset: offset, LogStart: 2, LeaderEpoch: 4, LastEpoch: 3, DiskFull: true,
+			TopicID: id, Index: index, Offset: offset, LogStart: 2, LeaderEpoch: 4, LastEpoch: 3, DiskFull: true,
 		})
 	}
 	return q
@@ -101,7 +101,7 @@ func TestFetchIsAConsumersInEveryVersion(t *testing.T) {
 }
 
 func responseOf(version int16) *rpc.FetchResponse {
-	req := rpc.FetchRequest{Foreign: &foreign{topicNames: topicNames{ids: map[string]uuid.UUID{"shared": sharedID}}}}
+	req := rpc.FetchRequest{Foreign: &foreign{ids: map[string]uuid.UUID{"shared": sharedID}}}
 	req.SetVersion(version)
 	return req.ResponseKind().(*rpc.FetchResponse)
 }

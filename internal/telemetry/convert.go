@@ -120,7 +120,7 @@ func (c *converter) addPoint(m *otlpMetric, name string, point []byte, shared ma
 	}
 	attributes, _ := m.pointFields()
 	labels, fits := c.addLabels(maps.Clone(shared), c.each(point, attributes))
-	s := series{seriesKey: seriesKey{name: name}, kind: m.kind, deltas: m.deltas, value: v}
+	s := series{name: name, kind: m.kind, deltas: m.deltas, value: v}
 	for _, label := range slices.Sorted(maps.Keys(labels)) {
 		s.labels = s.labels.With(label, labels[label])
 	}

@@ -58,13 +58,14 @@ func (k *Keeper) Problems() (list []problem.Problem) {
 func (v *formerView) undoCommand(t *metadata.Topic) string {
 	former := v.former(t)
 	current := v.requested(t.Name)
-	command := "gregor configs set topic:" + t.Name
+	var command strings.Builder
+	command.WriteString("gregor configs set topic:" + t.Name)
 	for _, key := range slices.Sorted(maps.Keys(former)) {
 		if config.DeletesMore(key, current[key], former[key]) {
-			command += " " + key + "=" + former[key]
+			command.WriteString(" " + key + "=" + former[key])
 		}
 	}
-	return command
+	return command.String()
 }
 
 func nameTopics(names []string) string {

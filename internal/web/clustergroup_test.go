@@ -19,7 +19,7 @@ func TestShareReportWithoutCoordinator(t *testing.T) {
 			p.Redelivered, p.Full, p.Omitted = p.InFlight, true, 2
 		}
 		e := &share.Explanation{Now: now, DeliveryCountLimit: 5, MaxRecordLocks: 100, Partitions: []share.PartitionExplanation{p}}
-		return rpc.BrokerView{Broker: id, GroupView: rpc.GroupView{Shares: e}}
+		return rpc.BrokerView{Broker: id, Shares: e}
 	}
 	now, skewed, silent := time.Unix(1000, 0), time.Unix(5000, 0), rpc.BrokerView{Broker: 3, Err: errors.New("timed out")}
 	r, err := mergeViews("g", []rpc.BrokerView{
@@ -44,7 +44,7 @@ the partitions that broker 3 leads are missing: timed out
 		t.Error(diff)
 	}
 	for want, views := range map[string][]rpc.BrokerView{
-		"does not exist":            {{Broker: 1, GroupView: rpc.GroupView{Coordinator: true}}, silent},
+		"does not exist":            {{Broker: 1, Coordinator: true}, silent},
 		"broker 3 has not reported": {{Broker: 1}, silent},
 	} {
 		if _, err := mergeViews("g", views); err == nil || !strings.Contains(err.Error(), want) {

@@ -12,7 +12,7 @@ import (
 
 func TestUnknownMirrorLagIsAbsent(t *testing.T) {
 	behind := func(records int64, seconds float64) mirroring.Partition {
-		return mirroring.Partition{State: mirroring.Mirroring, Progress: mirroring.Progress{Lag: mirroring.Lag{Records: &records, Seconds: &seconds}}}
+		return mirroring.Partition{State: mirroring.Mirroring, Lag: mirroring.Lag{Records: &records, Seconds: &seconds}}
 	}
 	mirrors := []mirroring.Mirror{
 		{Name: "a", LastContact: 5000, Groups: mirroring.Groups{Synced: 4000}, Topics: []mirroring.Topic{

@@ -42,15 +42,13 @@ func (r *release) writePackage(path string, b binary, format kind) error {
 		Section: "net", Priority: "optional", Maintainer: "The gregor authors <noreply@gregor.invalid>",
 		Description: summary + "\n" + description, Homepage: homepage, License: license,
 		MTime: r.source.time, DisableGlobbing: true,
-		Overridables: nfpm.Overridables{
-			Contents: contents,
-			Scripts: nfpm.Scripts{
-				PreInstall: script("preinstall"), PostInstall: script("postinstall"),
-				PreRemove: script("preremove"), PostRemove: script("postremove"),
-			},
-			Deb: nfpm.Deb{Compression: "gzip:6", Predepends: []string{"passwd"}}, // preinstall may need useradd
-			RPM: nfpm.RPM{Compression: "gzip:6", BuildHost: "reproducible"},
+		Contents: contents,
+		Scripts: nfpm.Scripts{
+			PreInstall: script("preinstall"), PostInstall: script("postinstall"),
+			PreRemove: script("preremove"), PostRemove: script("postremove"),
 		},
+		Deb: nfpm.Deb{Compression: "gzip:6", Predepends: []string{"passwd"}}, // preinstall may need useradd
+		RPM: nfpm.RPM{Compression: "gzip:6", BuildHost: "reproducible"},
 	}
 	var packager nfpm.Packager = deb.Default
 	if format == kindRPM {

@@ -38,13 +38,14 @@ func (r *release) writeSBOM(path string) error {
 		components, products = append(components, c), append(products, c.BOMRef)
 		graph = append(graph, cdx.Dependency{Ref: c.BOMRef, Dependencies: &parts})
 	}
-	identity := gregor.BOMRef
+	var identity strings.Builder
+	identity.WriteString(gregor.BOMRef)
 	for _, b := range r.binaries {
 		sum, err := sha256Of(b.path)
 		if err != nil {
 			return err
 		}
-		identity += " " + sum
+		identity.WriteString(" " + sum)
 		var parts []string
 		for _, m := range modulesOf(b) {
 			parts = append(parts, goPURL(m.Path, m.Version))
@@ -56,7 +57,7 @@ func (r *release) writeSBOM(path string) error {
 			parts := []string{ref}
 			for _, p := range image.Packages(b.target.arch()) {
 				components, parts = append(components, packageComponent(p)), append(parts, p.PURL())
-				identity += " " + p.SHA256
+				identity.WriteString(" " + p.SHA256)
 			}
 			addProduct(cdx.Component{BOMRef: "image:" + string(b.target), Type: cdx.ComponentTypeContainer, Name: "gregor", Properties: platform}, parts)
 		}
@@ -69,7 +70,7 @@ func (r *release) writeSBOM(path string) error {
 	graph = append(graph, cdx.Dependency{Ref: gregor.BOMRef, Dependencies: &products})
 
 	bom := cdx.NewBOM()
-	bom.SerialNumber = uuid.NewSHA1(uuid.NameSpaceURL, []byte(identity)).URN() // a random one would not be reproducible
+	bom.SerialNumber = uuid.NewSHA1(uuid.NameSpaceURL, []byte(identity.String())).URN() // a random one would not be reproducible
 	bom.Metadata = &cdx.Metadata{Timestamp: r.source.time.Format(time.RFC3339), Component: &gregor}
 	bom.Components, bom.Dependencies = &components, &graph
 	return createFile(path, func(w io.Writer) error {

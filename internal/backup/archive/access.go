@@ -13,7 +13,7 @@ const UnreadACLs = "the ACLs"
 // Binding returns the ACL in the authorizer's terms.
 func (a ACL) Binding() acl.Binding {
 	return acl.Binding{
-		Pattern:    acl.Pattern{Type: acl.ResourceType(a.ResourceType), Kind: acl.PatternType(a.PatternType), Name: a.ResourceName},
+		Type: acl.ResourceType(a.ResourceType), Kind: acl.PatternType(a.PatternType), Name: a.ResourceName,
 		Principal:  security.Principal(a.Principal),
 		Host:       a.Host,
 		Operation:  acl.Operation(a.Operation),
@@ -36,7 +36,7 @@ func (m *Manifest) Policy() acl.Policy {
 		return acl.UnknownPolicy("backup " + m.ID + " could not list the ACLs")
 	}
 	// An earlier release has not stored the settings. Only a cluster with an authorizer lists ACLs.
-	return acl.Policy{Settings: acl.Settings{Enforced: len(list) > 0}, ACLs: acl.IndexOf(list)}
+	return acl.Policy{Enforced: len(list) > 0, ACLs: acl.IndexOf(list)}
 }
 
 // Access returns who could read a topic of the snapshot. A restore to a time may have taken the topic from the earlier

@@ -184,7 +184,7 @@ func TestBackupsOfARestoredCluster(t *testing.T) {
 
 func TestPartialBackups(t *testing.T) {
 	withShelf(t, "without the earlier records", func(s *shelf) {
-		hidden := func(m *Manifest) { m.Gaps = append(m.Gaps, Gap{Missing: Missing{Code: TopicUnread}}) }
+		hidden := func(m *Manifest) { m.Gaps = append(m.Gaps, Gap{Code: TopicUnread}) }
 		unread := func(m *Manifest) { m.Gaps = append(m.Gaps, Gap{Missing: UnreadFrom(topic.Partition{Topic: "b"}, 0)}) }
 		s.add("ab", Scope{}, hidden)
 		s.add("ab", Scope{}, hidden, unread)
@@ -201,7 +201,7 @@ func TestPartialBackups(t *testing.T) {
 // Each night one topic is created and one deleted.
 func TestRepositoryStaysBounded(t *testing.T) {
 	const letters = "abcdefghijklmnopqrstuvwxy"
-	partial := func(m *Manifest) { m.Hidden, m.Gaps = true, []Gap{{Missing: Missing{Code: TopicUnread}}} }
+	partial := func(m *Manifest) { m.Hidden, m.Gaps = true, []Gap{{Code: TopicUnread}} }
 	for name, night := range map[string]func(s *shelf, topics string){
 		"everything":      func(s *shelf, names string) { s.add(names, Scope{}) },
 		"exclusion":       func(s *shelf, names string) { s.add(names+"z", Scope{Exclude: []string{"z"}}) },

@@ -44,7 +44,7 @@ type Entry struct {
 
 func newEntry(id string) *Entry {
 	began, _ := time.Parse("20060102T150405", id[:15])
-	return &Entry{Summary: Summary{ID: id, Time: began}, documents: map[string]time.Time{}}
+	return &Entry{ID: id, Time: began, documents: map[string]time.Time{}}
 }
 
 func (e *Entry) has(suffix string) bool {

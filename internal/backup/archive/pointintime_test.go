@@ -129,7 +129,7 @@ func TestRewindRestoresTheEarlierLogStart(t *testing.T) {
 	for start := range int64(4) {
 		old := &Topic{Name: "t", Partitions: []*Partition{{End: 4, Objects: objects[:2]}}}
 		p := &Partition{Start: start, End: 6, Objects: objects[start/2:]}
-		s := &Snapshot{Manifest: Manifest{Topics: []*Topic{{Name: "t", Partitions: []*Partition{p}}}}}
+		s := &Snapshot{Topics: []*Topic{{Name: "t", Partitions: []*Partition{p}}}}
 		must(0, open(t, storetest.New()).joinPartition(t.Context(), s, interval{earlier: new(Manifest)}, old, 0))
 		if p.Start != 0 || p.End != 6 || !slices.EqualFunc(p.Objects, objects, func(a, b Object) bool { return a.Key == b.Key }) || s.Warnings != nil {
 			t.Errorf("deleted below %d: got %+v and the warnings %q, want the whole log and none", start, p, s.Warnings)
@@ -139,7 +139,7 @@ func TestRewindRestoresTheEarlierLogStart(t *testing.T) {
 
 func TestClampGroups(t *testing.T) {
 	for offset, want := range map[int64]string{-1: "[] 0", 0: "[2] 1", 2: "[2] 0", 5: "[5] 0", 6: "[5] 1"} {
-		s := &Snapshot{Manifest: Manifest{Topics: []*Topic{{Name: "t", Partitions: []*Partition{{Start: 2, End: 5}}}}}}
+		s := &Snapshot{Topics: []*Topic{{Name: "t", Partitions: []*Partition{{Start: 2, End: 5}}}}}
 		s.Groups = []Group{{Offsets: []Offset{{Topic: "t", Offset: offset}, {Topic: "t", Partition: 1}, {Topic: "t", Partition: -1}, {Topic: "u"}}}}
 		s.clampGroups()
 		var kept []int64
@@ -199,7 +199,7 @@ func TestWhichBackupIsRestored(t *testing.T) {
 
 func TestRestoreWarnsOfSelectedGaps(t *testing.T) {
 	r := open(t, storetest.New())
-	m := &Manifest{ClusterID: "cluster", Time: time.UnixMilli(5), Gaps: []Gap{{What: "ACLs"}, {Missing: Missing{Topic: "a"}, What: "a"}, {Missing: Missing{Topic: "b"}, What: "b"}}}
+	m := &Manifest{ClusterID: "cluster", Time: time.UnixMilli(5), Gaps: []Gap{{What: "ACLs"}, {Topic: "a", What: "a"}, {Topic: "b", What: "b"}}}
 	if err := r.Write(t.Context(), m, nil); err != nil {
 		t.Fatal(err)
 	}

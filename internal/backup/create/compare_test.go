@@ -28,7 +28,7 @@ func TestLossesSinceBackup(t *testing.T) {
 		if adjust != nil {
 			adjust(in)
 		}
-		found, err := fetcher.compare(t.Context(), &topicCopy{Topic: archive.Topic{Name: "t"}, partitions: []*partition{in.p}}, in.p, newBaseline(in.m, "now"))
+		found, err := fetcher.compare(t.Context(), &topicCopy{Name: "t", partitions: []*partition{in.p}}, in.p, newBaseline(in.m, "now"))
 		var held []string
 		for _, gap := range in.p.gaps(in.l.end) {
 			if gap.HeldBy == "b1" {
@@ -98,13 +98,13 @@ func TestHasRead(t *testing.T) {
 		wantPrinted(t, fmt.Sprint(newBaseline(m, "").hasRead(&archive.Topic{Name: name}, index), hasReadGroups(m)), want)
 	}
 	unread := archive.Gap{Missing: archive.UnreadFrom(topic.Partition{Topic: "t"}, 5)}
-	f(archive.Gap{Missing: archive.Missing{Code: archive.SettingsUnread}}, "t", 0, "true true")
+	f(archive.Gap{Code: archive.SettingsUnread}, "t", 0, "true true")
 	f(unread, "t", 0, "false true")
 	f(unread, "t", 1, "true true")
 	f(unread, "new", 0, "true true")
-	f(archive.Gap{Missing: archive.Missing{Code: archive.TopicUnread, Topic: "groups"}}, "groups", 0, "false true")
-	f(archive.Gap{Missing: archive.Missing{Code: archive.GroupsUnread}}, "t", 0, "true false")
-	f(archive.Gap{Missing: archive.Missing{Code: archive.LostByCluster}, HeldBy: "b0"}, "t", 0, "true true")
+	f(archive.Gap{Code: archive.TopicUnread, Topic: "groups"}, "groups", 0, "false true")
+	f(archive.Gap{Code: archive.GroupsUnread}, "t", 0, "true false")
+	f(archive.Gap{Code: archive.LostByCluster, HeldBy: "b0"}, "t", 0, "true true")
 }
 
 func TestGroupsBehind(t *testing.T) {
@@ -134,7 +134,7 @@ func TestGroupLogPositions(t *testing.T) {
 func TestVanishedTopics(t *testing.T) {
 	f := func(m *archive.Manifest, exclude []string, notes, gaps int) {
 		t.Helper()
-		r := &run{Options: Options{Exclude: exclude}, writer: &archive.Writer{Previous: manifestWith(archive.Partition{})}}
+		r := &run{Exclude: exclude, writer: &archive.Writer{Previous: manifestWith(archive.Partition{})}}
 		r.writer.Previous.HistoryID = "a"
 		r.addVanished(m)
 		wantPrinted(t, fmt.Sprint(len(m.Notes), len(m.Gaps)), fmt.Sprint(notes, gaps))
@@ -143,14 +143,14 @@ func TestVanishedTopics(t *testing.T) {
 	f(&archive.Manifest{}, nil, 1, 0)
 	f(&archive.Manifest{HistoryID: "b"}, nil, 0, 1)
 	f(&archive.Manifest{HistoryID: "b"}, []string{"t"}, 0, 0)
-	f(&archive.Manifest{Gaps: []archive.Gap{{Missing: archive.Missing{Topic: "t"}}}}, nil, 0, 1)
+	f(&archive.Manifest{Gaps: []archive.Gap{{Topic: "t"}}}, nil, 0, 1)
 }
 
 func TestProblemsOfReadOnlyBroker(t *testing.T) {
 	f := func(skipGroups bool, want string, list ...problem.Problem) {
 		t.Helper()
 		m := new(archive.Manifest)
-		(&run{Options: Options{SkipGroups: skipGroups}}).addProblems(m, list)
+		(&run{SkipGroups: skipGroups}).addProblems(m, list)
 		wantPrinted(t, fmt.Sprint(m.Gaps, len(m.Notes)), want)
 	}
 	groups := problem.Problem{Severity: problem.Warning, Cause: "gone", GroupLosses: []string{"__consumer_offsets-0"}}

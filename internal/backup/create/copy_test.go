@@ -116,8 +116,8 @@ func TestEarlierObjects(t *testing.T) {
 		for _, p := range earlier {
 			r.earlier = append(r.earlier, manifestWith(p).Index())
 		}
-		wantPrinted(t, layout(r.newPartition(&topicCopy{Topic: archive.Topic{Name: "t"}}, 0)), want)
-		wantPrinted(t, layout(r.newPartition(&topicCopy{Topic: archive.Topic{Name: "t"}}, 1)), "0..0:")
+		wantPrinted(t, layout(r.newPartition(&topicCopy{Name: "t"}, 0)), want)
+		wantPrinted(t, layout(r.newPartition(&topicCopy{Name: "t"}, 1)), "0..0:")
 	}
 	three := copied(t, "abc").log
 	lost := three
@@ -183,7 +183,7 @@ func TestManifestEnds(t *testing.T) {
 
 func TestRetry(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r := &run{Options: Options{Patience: time.Second}}
+		r := &run{Patience: time.Second}
 		for _, err := range []error{nil, source.ErrDenied, source.ErrNoAuthorizer, source.ErrCannotList, errOtherCluster, errDeleted} {
 			began := time.Now()
 			wantPrinted(t, r.retry(t.Context(), func() error { return err }), fmt.Sprint(err))

@@ -242,7 +242,7 @@ func (r *run) manifest(ends offsets) *archive.Manifest {
 }
 
 func newGap(code archive.GapCode, topic, what string, reason error) archive.Gap {
-	return archive.Gap{Missing: archive.Missing{Code: code, Topic: topic}, What: what, Reason: reasonOf(reason)}
+	return archive.Gap{Code: code, Topic: topic, What: what, Reason: reasonOf(reason)}
 }
 
 func reasonOf(err error) string {

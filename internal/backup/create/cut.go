@@ -232,7 +232,7 @@ func (r *run) readTails(ctx context.Context, o *observation, stable offsets, gro
 	tails := map[*partition]*tail{}
 	for p, ends := range o.ends {
 		if p.err == nil && stable[p] < ends[o.count-1] {
-			list, tails[p] = append(list, p), &tail{Tail: archive.Tail{End: ends[max(o.count-2, 0)]}, floor: ends[0]}
+			list, tails[p] = append(list, p), &tail{End: ends[max(o.count-2, 0)], floor: ends[0]}
 		}
 	}
 	var mu sync.Mutex

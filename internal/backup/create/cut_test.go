@@ -26,7 +26,7 @@ func TestSeen(t *testing.T) {
 // Two partitions end at offset 10, and have fragments of one producer's transactions. The times are numbers of polls.
 func TestCutAlign(t *testing.T) {
 	fragment := func(marker, earliest, latest int64) []archive.Timed {
-		return []archive.Timed{{Fragment: archive.Fragment{ProducerID: 7, Marker: marker}, Earliest: earliest, Latest: latest}}
+		return []archive.Timed{{ProducerID: 7, Marker: marker, Earliest: earliest, Latest: latest}}
 	}
 	f := func(inA, inB []archive.Timed, unread bool, window time.Duration, want, note string) {
 		t.Helper()

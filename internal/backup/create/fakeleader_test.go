@@ -93,7 +93,7 @@ func newFetcher(t *testing.T, l *fakeLeader) *fetcher {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &run{Options: Options{Repository: repository, Patience: -1}}
+	r := &run{Repository: repository, Patience: -1}
 	r.metadata = &source.Metadata{Topics: map[string]*source.Topic{"t": {Partitions: []source.Partition{{Leader: 0}}}}}
 	if r.writer, err = repository.Begin(t.Context(), archive.Subject{ClusterID: "cluster"}, time.Now()); err != nil {
 		t.Fatal(err)

@@ -172,10 +172,10 @@ func (f *fetcher) compare(ctx context.Context, t *topicCopy, p *partition, b *ba
 // heldGap describes something that an earlier backup has and the cluster has lost.
 func heldGap(backup, topic, what, why string) archive.Gap {
 	return archive.Gap{
-		Missing: archive.Missing{Code: archive.LostByCluster, Topic: topic},
-		What:    what,
-		Reason:  fmt.Sprintf("backup %s has them, %s", backup, why),
-		HeldBy:  backup, // keeps a prune from deleting that backup
+		Code: archive.LostByCluster, Topic: topic,
+		What:   what,
+		Reason: fmt.Sprintf("backup %s has them, %s", backup, why),
+		HeldBy: backup, // keeps a prune from deleting that backup
 	}
 }
 

@@ -57,9 +57,9 @@ func (r *run) addLostGroups(ctx context.Context, m *archive.Manifest, baselines 
 			addNote("the principal lacks the permissions to tell whether they were lost")
 		case err != nil:
 			m.Gaps = append(m.Gaps, archive.Gap{
-				Missing: archive.Missing{Code: archive.GroupsUnread}, // so the next backup compares them again
-				What:    what,
-				Reason:  fmt.Sprintf("backup %s has them, and %s", earlier.ID, reasonOf(err)),
+				Code:   archive.GroupsUnread, // so the next backup compares them again
+				What:   what,
+				Reason: fmt.Sprintf("backup %s has them, and %s", earlier.ID, reasonOf(err)),
 			})
 		case len(losses) > 0:
 			addNote("an earlier backup has already reported this possible loss: " + losses[0])

@@ -53,7 +53,7 @@ func withConnectedRun(t *testing.T, name string, test func(*testing.T, *connecte
 				t.Fatal(err)
 			}
 			defer client.Close()
-			r := &connectedRun{run: &run{Options: Options{Patience: time.Minute}}, t: t, p: &partition{id: topic.Partition{Topic: "t"}}, client: client}
+			r := &connectedRun{run: &run{Patience: time.Minute}, t: t, p: &partition{id: topic.Partition{Topic: "t"}}, client: client}
 			r.Cluster = source.New(source.Options{Bootstrap: c.Addrs(), Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 				nc, err := c.Dial(ctx, network, address)
 				if err != nil {

@@ -205,7 +205,7 @@ func (r *run) readConfigs(ctx context.Context, names []string) map[string]source
 }
 
 func newTopicCopy(from *source.Topic, c source.Configs) *topicCopy {
-	t := &topicCopy{Topic: archive.Topic{Name: from.Name, Configs: c.Values, Overrides: c.Overrides}}
+	t := &topicCopy{Name: from.Name, Configs: c.Values, Overrides: c.Overrides}
 	if !from.ID.IsReserved() {
 		t.ID = from.ID.String()
 	}

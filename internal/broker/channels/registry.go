@@ -59,7 +59,7 @@ func (cs *Set) secureRegistry(ctx context.Context, c *config.Broker) error {
 		return err
 	}
 	a := cs.Entrance(c, nil, func(netip.Addr) bool { return false }).RegistryAccess()
-	usable, _ := a.Listeners(web.Remote{Browser: web.Browser{Local: a.loopback}})
+	usable, _ := a.Listeners(web.Remote{Local: a.loopback})
 	passwords := slices.ContainsFunc(usable, usesSASL)
 	certificates := l.Protocol.TLS() && c.Channel(Registry).String("ssl.client.auth") != "none"
 	warn := func(what, remedy string) {

@@ -42,7 +42,7 @@ type derivedTopic struct {
 
 func newCluster(c *config.Broker, o Options) *cluster {
 	reader := rpc.TopicReader{Name: topic.Schemas, NodeID: o.NodeID, Local: o.Replicas, Remote: o.Peers, Timeout: c.Milliseconds("request.timeout.ms") / 2}
-	return &cluster{SchemaLog: rpc.SchemaLog{TopicReader: reader}, o: o, group: c.String("gregor.registry.takeover.group")}
+	return &cluster{TopicReader: reader, o: o, group: c.String("gregor.registry.takeover.group")}
 }
 
 // Topic implements host.Cluster.

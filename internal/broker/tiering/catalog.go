@@ -25,10 +25,8 @@ func (ts *Tier) makeCatalog(c *config.Broker) {
 	timeout := c.Milliseconds("request.timeout.ms")
 	peers := ts.opts.Peers
 	ts.catalogLog = &rpc.RemoteLogMetadata{
-		TopicReader: rpc.TopicReader{
-			Name: topic.RemoteLogMetadata, NodeID: ts.opts.Logs.NodeID(), Remote: peers, Timeout: timeout / 2,
-			Memory: budget.CoordinatorLoadShare.Of(ts.opts.Pools.Heap()),
-		},
+		Name: topic.RemoteLogMetadata, NodeID: ts.opts.Logs.NodeID(), Remote: peers, Timeout: timeout / 2,
+		Memory:   budget.CoordinatorLoadShare.Of(ts.opts.Pools.Heap()),
 		Metadata: ts.opts.Quorum.Image, Changed: peers.Changed,
 		CreateTopic: func(ctx context.Context) error {
 			return ts.opts.TopicCreator.Create(ctx, topic.RemoteLogMetadata, func() controller.NewTopic {

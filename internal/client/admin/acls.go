@@ -92,7 +92,7 @@ func (c *Client) allBindings(ctx context.Context) (list []acl.Binding, _ error) 
 	for _, r := range resp.Resources {
 		for _, a := range r.ACLs {
 			list = append(list, acl.Binding{
-				Pattern:   acl.Pattern{Type: acl.ResourceType(r.ResourceType), Kind: acl.PatternType(r.ResourcePatternType), Name: r.ResourceName},
+				Type: acl.ResourceType(r.ResourceType), Kind: acl.PatternType(r.ResourcePatternType), Name: r.ResourceName,
 				Principal: security.Principal(a.Principal), Host: a.Host, Operation: acl.Operation(a.Operation), Permission: acl.Permission(a.PermissionType),
 			})
 		}

@@ -48,7 +48,7 @@ func withoutSecrets(kind ConfigKind, entry describedConfig) describedConfig {
 func configOf(kind ConfigKind, entry describedConfig) Config {
 	entry = withoutSecrets(kind, entry)
 	result := Config{
-		Key: entry.Name, ConfigValue: ConfigValue{Value: entry.Value, Origin: originOf(entry.Source)},
+		Key: entry.Name, Value: entry.Value, Origin: originOf(entry.Source),
 		ReadOnly: entry.ReadOnly, Sensitive: entry.IsSensitive, inherited: ConfigValue{Origin: DefaultOrigin}, ignored: ignoredValue(entry),
 	}
 	_, own := kind.protocol()

@@ -39,8 +39,8 @@ func TestCauseOfFailingWrites(t *testing.T) {
 			brokers:    map[int32]kgo.BrokerMetadata{1: {}, 2: {}},
 			partitions: []kadm.PartitionDetail{{Leader: 1, Replicas: replicas, ISR: isr}},
 			storageProblems: []brokerProblem{
-				{broker: 1, Problem: Problem{Code: problem.WritesFailing, Kind: UnavailablePartitions}, reported: problem.WritesFailing.New("", "")},
-				{broker: 2, Problem: Problem{Code: problem.NodeUnresponsive}},
+				{broker: 1, Code: problem.WritesFailing, Kind: UnavailablePartitions, reported: problem.WritesFailing.New("", "")},
+				{broker: 2, Code: problem.NodeUnresponsive},
 			},
 		}
 		if got := fmt.Sprint(s.failingWrites()[0].nodes); got != want {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -125,14 +126,15 @@ func (c *Client) resumesFromTier(ctx context.Context, name string, known map[str
 
 // somePartitions names the first few partitions of a list, and counts the rest.
 func somePartitions(list []topic.Partition) string {
-	text := list[0].String()
+	var text strings.Builder
+	text.WriteString(list[0].String())
 	for _, p := range list[1:min(len(list), partitionsNamedMax)] {
-		text += ", " + p.String()
+		text.WriteString(", " + p.String())
 	}
 	if more := len(list) - partitionsNamedMax; more > 0 {
-		text += fmt.Sprintf(", and %d more", more)
+		fmt.Fprintf(&text, ", and %d more", more)
 	}
-	return text
+	return text.String()
 }
 
 // ElectLeaders requests the elections of a plan. It removes those that fail from the plan, and records the leaders that the

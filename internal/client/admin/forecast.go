@@ -59,7 +59,7 @@ func (c *Client) ForecastDeletions(ctx context.Context, plans ...*ConfigPlan) *F
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	f := &forecaster{Forecast: Forecast{Settings: []string{}, Topics: []TopicForecast{}}, client: c, now: time.Now()}
+	f := &forecaster{Settings: []string{}, Topics: []TopicForecast{}, client: c, now: time.Now()}
 	if view, release, err := c.reachable(ctx); err == nil { // otherwise the next request reports the failure
 		defer release()
 		f.client = view

@@ -23,7 +23,7 @@ func TestChangeACLs(t *testing.T) {
 		preview := f.post("add-acl", form).shows(`none Deny "User:alice" from "10.0.0.0/8" to Read Prefixed Group "billing-"`,
 			"gregor acls add User:alice read,delete 'group:billing-*' --host 10.0.0.0/8 --deny")
 		f.confirmChange("add-acl", preview.changeDigest()).shows("Added 2 ACLs.")
-		read := acl.Binding{Pattern: acl.Pattern{Type: acl.Group, Kind: acl.Prefixed, Name: "billing-"}, Principal: "User:alice", Host: "10.0.0.0/8", Operation: acl.Read, Permission: acl.Deny}
+		read := acl.Binding{Type: acl.Group, Kind: acl.Prefixed, Name: "billing-", Principal: "User:alice", Host: "10.0.0.0/8", Operation: acl.Read, Permission: acl.Deny}
 		other := read
 		other.Operation = acl.Delete
 		stored(admin.ACL{Binding: read}, admin.ACL{Binding: other})

@@ -106,13 +106,14 @@ func planSetUser(r *request, in changeInput, _ any) (*changePlan, error) {
 			if err != nil && len(set) > 0 {
 				err = fmt.Errorf("the password was set only for %s: %w", set[0].Mechanism, err)
 			}
-			text := "Set the password of user " + u.name + "."
+			var text strings.Builder
+			text.WriteString("Set the password of user " + u.name + ".")
 			for _, credential := range set {
 				if effect := credential.Effect(); effect != "" {
-					text += " " + credential.Mechanism + ": " + effect + "."
+					text.WriteString(" " + credential.Mechanism + ": " + effect + ".")
 				}
 			}
-			return changeResult{text, "users", "Open the users"}, err
+			return changeResult{text.String(), "users", "Open the users"}, err
 		},
 	}
 	for _, m := range u.mechanisms {

@@ -185,14 +185,14 @@ func (u chartUnit) text(v float64, partial bool) string {
 func (s chartSpec) columns(points []chartPoint, x func(time.Time) int) (list []chartColumn) {
 	left := 0
 	for _, p := range points {
-		var values string
+		var values strings.Builder
 		for i, v := range p.values {
 			if v >= 0 {
-				values += "\n" + s.lines[i] + ": " + s.unit.text(v, p.partial)
+				values.WriteString("\n" + s.lines[i] + ": " + s.unit.text(v, p.partial))
 			}
 		}
-		if from, to := max(left, x(p.end.Add(-p.length))), x(p.end); values != "" && to > from {
-			list, left = append(list, chartColumn{from, to - from, formatTime(p.end) + values}), to
+		if from, to := max(left, x(p.end.Add(-p.length))), x(p.end); values.String() != "" && to > from {
+			list, left = append(list, chartColumn{from, to - from, formatTime(p.end) + values.String()}), to
 		}
 	}
 	return list

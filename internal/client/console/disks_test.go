@@ -66,7 +66,7 @@ func TestFailedLogDirectories(t *testing.T) {
 				if dirs[0].Status != admin.DirOnline || dirs[1].Status != want || !strings.Contains(render.LogDirs(dirs), " "+string(want)+" ") {
 					f.Fatalf("got %+v, want /b to be %s", dirs, want)
 				}
-				badge := diskView{Disk: admin.Disk{LogDir: dirs[1]}}.Badge()
+				badge := diskView{LogDir: dirs[1]}.Badge()
 				f.page("disks?page=1").shows("Broker 1 /b "+badge, cause).hides("/a " + badge)
 				f.page("broker?id=1").shows("Broker 1 /b "+badge, cause)
 				f.page("./").shows(cause)

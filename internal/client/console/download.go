@@ -68,7 +68,7 @@ func downloadMessages(r *request) (*page, error) {
 		return nil, err
 	}
 	defer release()
-	d := &download{searchState: searchState{r: r, query: f.query, decoder: f.decoder}, form: f, format: format, buffer: format.header}
+	d := &download{r: r, query: f.query, decoder: f.decoder, form: f, format: format, buffer: format.header}
 	records, err := d.step(searchMoment)
 	if err != nil {
 		return nil, err

@@ -138,7 +138,7 @@ func (f *brokerFixture) addTopic(name string, partitions int32, configs map[stri
 
 // topicACL returns an ACL for all operations on a topic.
 func topicACL(permission acl.Permission, user, host, topic string) acl.Binding {
-	return acl.Binding{Pattern: acl.Pattern{Type: acl.Topic, Kind: acl.Literal, Name: topic}, Principal: security.User(user), Host: host, Operation: acl.All, Permission: permission}
+	return acl.Binding{Type: acl.Topic, Kind: acl.Literal, Name: topic, Principal: security.User(user), Host: host, Operation: acl.All, Permission: permission}
 }
 
 func (f *brokerFixture) addACL(b acl.Binding) {

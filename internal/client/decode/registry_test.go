@@ -306,7 +306,7 @@ func FuzzRegistrySchema(f *testing.F) {
 	f.Add("AVRO", readFile(f, "testdata/avro/order.avsc"), readFile(f, "testdata/avro/customer.avsc"), avroOrder())
 	f.Add("JSON", "{}", "", []byte("[1]"))
 	f.Fuzz(func(t *testing.T, kind, text, reference string, payload []byte) {
-		money := schemas.Dependency{Reference: schema.Reference{Name: "common/money.proto"}, Schema: &schemas.Schema{Text: reference}}
+		money := schemas.Dependency{Name: "common/money.proto", Schema: &schemas.Schema{Text: reference}}
 		if s, err := (registryDocument{Schema: text, SchemaType: kind}).compile(keyOf(1), money); err == nil {
 			data := framed(1, payload)
 			checked(t, data, s.decode(new(typed.Builder), data, payload))

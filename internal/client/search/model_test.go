@@ -168,7 +168,7 @@ func TestHugeGapTakesFewFetches(t *testing.T) {
 func TestCorruptBatches(t *testing.T) {
 	withFake(t, 1, func(f *fixture, b *fakeBroker) {
 		log := b.logs[0]
-		for _, v := range strings.Fields("a b c d e") {
+		for v := range strings.FieldsSeq("a b c d e") {
 			log.append(v+"0", v+"1")
 		}
 		log.batches[1][len(log.batches[1])-2] ^= 1 // Kafka serves this batch

@@ -172,11 +172,12 @@ func (l listener) key(name string) string {
 
 func plainLogin(options map[string]string) string {
 	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\r", `\r`).Replace
-	text := "org.apache.kafka.common.security.plain.PlainLoginModule required"
+	var text strings.Builder
+	text.WriteString("org.apache.kafka.common.security.plain.PlainLoginModule required")
 	for _, name := range slices.Sorted(maps.Keys(options)) {
-		text += fmt.Sprintf(` "%s"="%s"`, escape(name), escape(options[name]))
+		fmt.Fprintf(&text, ` "%s"="%s"`, escape(name), escape(options[name]))
 	}
-	return text + ";"
+	return text.String() + ";"
 }
 
 // Admin connects to some nodes, given by position, with all rights.

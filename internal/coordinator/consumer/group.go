@@ -90,7 +90,7 @@ func (c *counts[K]) keys(yield func(K) bool) {
 // NewGroup returns an empty group that has no records in the log yet.
 func NewGroup(id string) *Group {
 	return &Group{
-		id: id, epochs: epochs{Epoch: coordinator.FirstGroupEpoch, TargetEpoch: coordinator.FirstGroupEpoch, hashedAt: -1},
+		id: id, Epoch: coordinator.FirstGroupEpoch, TargetEpoch: coordinator.FirstGroupEpoch, hashedAt: -1,
 		members: map[string]*Member{}, resolved: map[string]*Resolved{}, static: map[string]string{},
 	}
 }

@@ -139,9 +139,8 @@ func (m *memoryTest) joinStreams(group, member string, subtopologies int) (err e
 			Name: fmt.Sprint(group, "-store-changelog-", i), Configs: []streams.KeyValue{{Key: strings.Clone("cleanup.policy"), Value: strings.Clone("compact")}},
 		}}})
 	}
-	r := &StreamsRequest{Group: group, Heartbeat: streams.Heartbeat{
-		MemberID: member, RebalanceTimeout: new(time.Minute), Topology: streams.NewTopology(0, list), Owned: streams.Tasks{}, ProcessID: &member,
-	}}
+	r := &StreamsRequest{Group: group,
+		MemberID: member, RebalanceTimeout: new(time.Minute), Topology: streams.NewTopology(0, list), Owned: streams.Tasks{}, ProcessID: &member}
 	m.step(func(step *coordinator.Step) {
 		m.shard.StreamsHeartbeat(step, r, func(resp StreamsResponse) { err = resp.Err })
 	})

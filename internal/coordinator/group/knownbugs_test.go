@@ -53,10 +53,9 @@ func TestStaticStreamsMemberRepeatsItsJoin(t *testing.T) {
 	h.grow("t", 2)
 	f := func(id string, want any) {
 		t.Helper()
-		r := &StreamsRequest{Group: "g", Heartbeat: streams.Heartbeat{
+		r := &StreamsRequest{Group: "g",
 			MemberID: id, InstanceID: new("i"), ProcessID: new("p"), RebalanceTimeout: new(time.Minute), Owned: streams.Tasks{},
-			Topology: streams.NewTopology(0, []streams.Subtopology{{ID: "0", Sources: []string{"t"}}}),
-		}}
+			Topology: streams.NewTopology(0, []streams.Subtopology{{ID: "0", Sources: []string{"t"}}})}
 		var got any
 		h.step(func(step *coordinator.Step) {
 			h.shard.StreamsHeartbeat(step, r, func(resp StreamsResponse) {

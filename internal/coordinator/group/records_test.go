@@ -35,7 +35,7 @@ func goldenRecords(t testing.TB, f func(path string, r coordinator.Replayed)) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				f(path, coordinator.Replayed{Record: coordinator.Record{Key: r.Key, Value: r.Value}, Offset: r.Offset, ProducerID: -1})
+				f(path, coordinator.Replayed{Key: r.Key, Value: r.Value, Offset: r.Offset, ProducerID: -1})
 			}
 		}
 	}
@@ -79,7 +79,7 @@ func TestRecordsMatchKafka(t *testing.T) {
 
 func splitOffsetKey(t *testing.T, key []byte) (group, topic string, partition int32) {
 	t.Helper()
-	s := replayed(coordinator.Replayed{Record: coordinator.Record{Key: key, Value: make([]byte, 2+8+2+8)}, ProducerID: -1})
+	s := replayed(coordinator.Replayed{Key: key, Value: make([]byte, 2+8+2+8), ProducerID: -1})
 	for _, g := range s.groups {
 		for topic, partitions := range g.offsets {
 			for _, o := range partitions {
@@ -136,8 +136,8 @@ func FuzzReplay(f *testing.F) {
 	})
 	f.Add([]byte{0, 2, 0, 1, 'g'}, []byte{0, 3, 0, 0}, int64(7))
 	f.Fuzz(func(t *testing.T, key, value []byte, producerID int64) {
-		r := coordinator.Replayed{Record: coordinator.Record{Key: key, Value: value}, ProducerID: producerID}
-		s := replayed(r, coordinator.Replayed{Record: coordinator.Record{Key: key}})
+		r := coordinator.Replayed{Key: key, Value: value, ProducerID: producerID}
+		s := replayed(r, coordinator.Replayed{Key: key})
 		for _, g := range s.groups {
 			if len(g.offsets) > 0 || g.kind() == typeShare && key[1] == 11 || g.pending > 0 {
 				t.Errorf("state for key %x remains after its tombstone", key)

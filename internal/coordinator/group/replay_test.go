@@ -14,7 +14,7 @@ import (
 func TestReplayKeys(t *testing.T) {
 	f := func(key []byte, ok bool) {
 		t.Helper()
-		err := replayed().Replay(coordinator.Replayed{Record: coordinator.Record{Key: key, Value: []byte{0, 0}}})
+		err := replayed().Replay(coordinator.Replayed{Key: key, Value: []byte{0, 0}})
 		if (err == nil) != ok {
 			t.Errorf("key %x: got %v, want an error: %v", key, err, !ok)
 		}

@@ -298,7 +298,7 @@ func (h *harness) join(a args) {
 		ProtocolType: a.str("type", "consumer"),
 		NeedKnownID:  a.has("v4"), CanSkipAssignment: a.has("v9"),
 	}
-	for _, p := range strings.Split(a.str("protocols", "range:t"), ",") {
+	for p := range strings.SplitSeq(a.str("protocols", "range:t"), ",") {
 		name, topics, _ := strings.Cut(p, ":")
 		if name != "" {
 			r.Protocols = append(r.Protocols, Protocol{Name: name, Metadata: withOwned(subscriptionTo(topics), a.str("owned", ""))})
@@ -368,7 +368,7 @@ func (h *harness) sync(a args) {
 		Generation: int32(a.num("generation", 1)), ProtocolType: a.opt("type"), Protocol: a.opt("protocol"),
 		Assignments: make(map[string][]byte),
 	}
-	for _, line := range strings.Fields(a.d.Input) {
+	for line := range strings.FieldsSeq(a.d.Input) {
 		id, assignment, _ := strings.Cut(line, "=")
 		r.Assignments[id] = assignmentOf(assignment)
 	}
@@ -386,7 +386,7 @@ func (h *harness) sync(a args) {
 func (h *harness) leave(a args) {
 	var leaving []LeavingMember
 	if a.has("member") || !a.has("instance") {
-		for _, id := range strings.Split(a.str("member", ""), ",") {
+		for id := range strings.SplitSeq(a.str("member", ""), ",") {
 			leaving = append(leaving, LeavingMember{id, a.opt("instance"), ""})
 		}
 	} else {
@@ -409,7 +409,7 @@ func parseCommit(s string) CommitOffset {
 
 func parseTopics(s string) []TopicPartitions {
 	var list []TopicPartitions
-	for _, name := range strings.Split(s, ",") {
+	for name := range strings.SplitSeq(s, ",") {
 		c := parseCommit(name)
 		list = append(list, TopicPartitions{Topic: c.Topic, Partitions: []int32{c.Partition}})
 	}
@@ -421,7 +421,7 @@ func (h *harness) commitOffsets(a args) {
 		Group: a.str("group", "g"), MemberID: a.str("member", ""), InstanceID: a.opt("instance"),
 		Generation: int32(a.num("generation", -1)), RetentionMs: a.duration("retention", "-1ms").Milliseconds(), KnowsEpochs: a.has("v9"),
 	}
-	for _, s := range strings.Split(a.str("offsets", ""), ",") {
+	for s := range strings.SplitSeq(a.str("offsets", ""), ",") {
 		r.Offsets = append(r.Offsets, parseCommit(s))
 	}
 	h.step(func(step *coordinator.Step) {
@@ -441,7 +441,7 @@ func (h *harness) pendingOffset(t *testing.T, a args) {
 
 func (h *harness) rawRecord(t *testing.T, a args) {
 	key := []byte{0, byte(a.num("type", 0))}
-	for _, s := range strings.Split(a.str("key", ""), ",") {
+	for s := range strings.SplitSeq(a.str("key", ""), ",") {
 		key = append(key, 0, byte(len(s)))
 		key = append(key, s...)
 	}

@@ -113,7 +113,7 @@ func (s *Shard) shareHeartbeat(step *coordinator.Step, r *ShareHeartbeatRequest,
 		err = errGroupGone
 	}
 	if err != nil {
-		reply(shareReply{HeartbeatResponse: HeartbeatResponse{Err: err}})
+		reply(shareReply{Err: err})
 		return
 	}
 	change := s.beginShareChange(g)
@@ -126,7 +126,7 @@ func (s *Shard) shareHeartbeat(step *coordinator.Step, r *ShareHeartbeatRequest,
 	case r.Epoch == consumer.EpochLeave:
 		change.Fence("member "+m.ID+" left", m.ID)
 		s.writeShareChange(step, change, func(_ *coordinator.Step, err error) {
-			reply(shareReply{HeartbeatResponse: HeartbeatResponse{Err: err, MemberID: r.MemberID, Epoch: r.Epoch}})
+			reply(shareReply{Err: err, MemberID: r.MemberID, Epoch: r.Epoch})
 		})
 		return
 	case m == nil:
@@ -139,7 +139,7 @@ func (s *Shard) shareHeartbeat(step *coordinator.Step, r *ShareHeartbeatRequest,
 		return
 	}
 	s.undo(change.applied())
-	reply(shareReply{HeartbeatResponse: HeartbeatResponse{Err: err}})
+	reply(shareReply{Err: err})
 }
 
 // applyShareHeartbeat handles a valid heartbeat of a member whose state was before.
@@ -167,7 +167,7 @@ func (s *Shard) applyShareHeartbeat(step *coordinator.Step, change shareChange, 
 			initialize(step, err)
 		}
 		if err != nil {
-			reply(shareReply{HeartbeatResponse: HeartbeatResponse{Err: err}})
+			reply(shareReply{Err: err})
 			return
 		}
 		s.restartSession(step, change.g, r.MemberID, settings.SessionTimeout)

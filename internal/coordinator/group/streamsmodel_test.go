@@ -198,7 +198,7 @@ func (m *streamsModel) start() {
 		join.Tags = []streams.KeyValue{{Key: "zone", Value: *zone}}
 	}
 	if m.rng.IntN(2) == 0 {
-		join.Offsets = []streams.TaskOffset{{Task: streams.Task{Subtopology: "0", Partition: m.rng.Int32N(4)}, Offset: 1}}
+		join.Offsets = []streams.TaskOffset{{Subtopology: "0", Partition: m.rng.Int32N(4), Offset: 1}}
 	}
 	if join.InstanceID != nil && !m.isReleased(join.InstanceID) {
 		join.InstanceID = nil

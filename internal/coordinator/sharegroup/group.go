@@ -86,7 +86,7 @@ func (m *Member) due(img *metadata.Image) consumer.Assignment {
 // NewGroup returns an empty group that has no records in the log yet.
 func NewGroup(id string) *Group {
 	return &Group{
-		id: id, header: header{Epoch: coordinator.FirstGroupEpoch, TargetEpoch: coordinator.FirstGroupEpoch, checkedAt: unchecked},
+		id: id, Epoch: coordinator.FirstGroupEpoch, TargetEpoch: coordinator.FirstGroupEpoch, checkedAt: unchecked,
 		members: map[string]*Member{}, subscribed: map[string]int{},
 	}
 }

@@ -175,7 +175,7 @@ func (s *shard) decide(step *coordinator.Step, r *Request, e *entry) (result Sta
 			// again, which can skip records. A request with an offset is applied, because a leader repairs its state that way.
 			break
 		}
-		v := value{State: State{StateEpoch: r.State.StateEpoch, StartOffset: r.State.StartOffset}, createdMs: step.NowMs(), writtenMs: step.NowMs()}
+		v := value{StateEpoch: r.State.StateEpoch, StartOffset: r.State.StartOffset, createdMs: step.NowMs(), writtenMs: step.NowMs()}
 		if v.StartOffset == -1 {
 			v.DeliveryCompleteCount = -1
 		}

@@ -70,11 +70,10 @@ func (c counts[K]) add(key K, n int) {
 // NewGroup returns an empty group that has no records in the log yet.
 func NewGroup(id string) *Group {
 	return &Group{
-		id: id, summary: summary{
-			epochRecord: epochRecord{Epoch: coordinator.FirstGroupEpoch, validated: -1, storedDescription: -1, failedDescription: -1},
-			TargetEpoch: coordinator.FirstGroupEpoch,
-		},
-		members: map[string]*Member{}, static: map[string]string{}, active: counts[Task]{}, local: counts[localTask]{}, reconciled: counts[int32]{},
+		id:    id,
+		Epoch: coordinator.FirstGroupEpoch, validated: -1, storedDescription: -1, failedDescription: -1,
+		TargetEpoch: coordinator.FirstGroupEpoch,
+		members:     map[string]*Member{}, static: map[string]string{}, active: counts[Task]{}, local: counts[localTask]{}, reconciled: counts[int32]{},
 	}
 }
 

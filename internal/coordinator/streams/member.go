@@ -28,7 +28,7 @@ type Member struct {
 
 // NewMember returns a member that has no metadata yet.
 func NewMember(id string) *Member {
-	return &Member{ID: id, Metadata: &Metadata{RebalanceTimeout: -time.Millisecond, TopologyEpoch: -1}, Current: Current{State: Stable}}
+	return &Member{ID: id, Metadata: &Metadata{RebalanceTimeout: -time.Millisecond, TopologyEpoch: -1}, State: Stable}
 }
 
 // offset returns the offset that the member has reported for a task, or 0.

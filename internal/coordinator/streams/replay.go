@@ -30,7 +30,7 @@ func (g *Group) replayTombstone(k keyType, name string) {
 	case k == keyTarget && old != nil:
 		g.put(name, &Member{ID: name, Metadata: old.Metadata, Current: old.Current})
 	case k == keyCurrent && old != nil:
-		g.put(name, &Member{ID: name, Metadata: old.Metadata, Target: old.Target, Current: Current{State: Stable}})
+		g.put(name, &Member{ID: name, Metadata: old.Metadata, Target: old.Target, State: Stable})
 	}
 }
 

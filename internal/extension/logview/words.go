@@ -2,6 +2,7 @@ package logview
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/support/human"
@@ -110,15 +111,16 @@ func (c *Compaction) Status(now time.Time) string {
 
 // brokers formats a list of broker IDs.
 func brokers(ids []int32) string {
-	text := "broker"
+	var text strings.Builder
+	text.WriteString("broker")
 	if len(ids) > 1 {
-		text += "s"
+		text.WriteString("s")
 	}
 	for i, id := range ids {
 		if i > 0 {
-			text += ","
+			text.WriteString(",")
 		}
-		text += fmt.Sprint(" ", id)
+		text.WriteString(fmt.Sprint(" ", id))
 	}
-	return text
+	return text.String()
 }

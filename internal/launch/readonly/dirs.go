@@ -126,14 +126,15 @@ func (v *View) inUse(d *Dir) bool {
 
 // noLogDir returns the error for a directory without Kafka's files. It suggests a parent or a child that has them.
 func (v *View) noLogDir(d *Dir, children []string) error {
-	remedy := "name a directory that was in a broker's log.dirs"
+	var remedy strings.Builder
+	remedy.WriteString("name a directory that was in a broker's log.dirs")
 	for _, dir := range append(children, "..") {
 		if v.exists(filepath.Join(d.Path, dir, checkpoint.MetaPropertyFile)) {
-			remedy += ", such as " + human.Printable(d.file(dir))
+			remedy.WriteString(", such as " + human.Printable(d.file(dir)))
 			break
 		}
 	}
-	return fmt.Errorf("%s has no partitions and no %s; %s", d.Path, checkpoint.MetaPropertyFile, remedy)
+	return fmt.Errorf("%s has no partitions and no %s; %s", d.Path, checkpoint.MetaPropertyFile, remedy.String())
 }
 
 // identify reads the topic ID of a replica, and whether it has a segment.

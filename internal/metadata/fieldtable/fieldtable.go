@@ -97,7 +97,7 @@ func (p *parser) named(name string) *Struct {
 }
 
 func parseRecord(words []string) (*Record, error) {
-	r := &Record{Kind: words[0], Struct: Struct{Name: words[1]}, Flexible: NotFlexible}
+	r := &Record{Kind: words[0], Name: words[1], Flexible: NotFlexible}
 	var err error
 	for _, w := range words[2:] {
 		name, value, _ := strings.Cut(w, "=")

@@ -11,7 +11,7 @@ import (
 
 func TestRestrictionsComeFirst(t *testing.T) {
 	binding := func(permission acl.Permission, name string) acl.Binding {
-		return acl.Binding{Pattern: acl.Pattern{Type: acl.Topic, Kind: acl.Literal, Name: name}, Principal: "User:a", Host: "*", Operation: acl.Read, Permission: permission}
+		return acl.Binding{Type: acl.Topic, Kind: acl.Literal, Name: name, Principal: "User:a", Host: "*", Operation: acl.Read, Permission: permission}
 	}
 	record := func(mirror string, b acl.Binding) metadata.Record {
 		return &metadata.AccessControlEntryRecord{

@@ -154,11 +154,11 @@ func (r *round) findOrphanChanges(g *groupState, u *use) {
 	mayHaveLeftovers := !g.share && g.listed && t.Adopted
 	for _, i := range orphans {
 		o := &u.local.Offsets[i]
-		c := change{stored: o, orphan: true}
-		c.Topic = u.topic
-		c.Partition = o.Partition
-		c.Offset = o.Offset
-		c.Metadata = o.Metadata
+		c := change{stored: o, orphan: true,
+			Topic:     u.topic,
+			Partition: o.Partition,
+			Offset:    o.Offset,
+			Metadata:  o.Metadata}
 		// This cluster's clients committed it before the topic became a copy.
 		leftOver := mayHaveLeftovers && u.local.Committed[i] < t.Since
 		switch {

@@ -15,7 +15,7 @@ func TestChangesOfNewGroup(t *testing.T) {
 		f := func(partition int32, offset int64, copied, fails bool) {
 			t.Helper()
 			r := &round{Syncer: New(Options{}), topics: map[string]Topic{"t": {Partitions: 2}}}
-			o := source.GroupOffset{GroupPartition: source.GroupPartition{Topic: "t", Partition: partition}, Offset: offset}
+			o := source.GroupOffset{Topic: "t", Partition: partition, Offset: offset}
 			g := &groupState{id: "g", share: share, source: source.GroupOffsets{Offsets: []source.GroupOffset{o}}}
 			r.listChanges(t.Context(), g)
 			if slices.Equal(g.changes, []change{{GroupOffset: o}}) != copied || g.failed() != fails {

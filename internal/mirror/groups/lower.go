@@ -58,11 +58,11 @@ func (r *round) findOffsetsPast(ctx context.Context, g *groupState, u *use, ends
 	}
 	for _, end := range ends {
 		if o := u.stored(end.Partition); o != nil && o.Offset > end.Offset {
-			c := change{epoch: end.LeaderEpoch}
-			c.Topic = u.topic
-			c.Partition = o.Partition
-			c.Offset = end.Offset
-			c.Metadata = o.Metadata
+			c := change{epoch: end.LeaderEpoch,
+				Topic:     u.topic,
+				Partition: o.Partition,
+				Offset:    end.Offset,
+				Metadata:  o.Metadata}
 			g.changes = append(g.changes, c)
 		}
 	}

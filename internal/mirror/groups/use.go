@@ -109,7 +109,7 @@ func (u *use) decide(since int64, share bool) {
 		return
 	}
 	u.now = observation{
-		Use:    mirrorstate.Use{Since: since, Source: last.Source, Partitions: last.Partitions, Local: u.local.Version},
+		Since: since, Source: last.Source, Partitions: last.Partitions, Local: u.local.Version,
 		active: u.local.Active,
 	}
 	if len(u.source) > 0 {

@@ -17,7 +17,7 @@ func TestDecide(t *testing.T) {
 		u := &use{read: true, last: last, local: group.TopicCopy{TakenOver: true, Active: active, Version: version}}
 		u.local.Offsets = []group.PartitionOffset{{Offset: 10}, {Partition: 1, Offset: 10}}
 		for i, o := range offsets {
-			u.source = append(u.source, source.GroupOffset{GroupPartition: source.GroupPartition{Partition: int32(i)}, Offset: o})
+			u.source = append(u.source, source.GroupOffset{Partition: int32(i), Offset: o})
 		}
 		u.decide(1, false)
 		return u

@@ -35,9 +35,9 @@ type bucketRun struct {
 // that the store failed or that a key is missing, and the report is then incomplete. Options.FS and Wait are not used.
 func Bucket(ctx context.Context, storage *remote.Storage, args []string, o Options) (*BucketReport, error) {
 	b := &bucketRun{
-		checkRun: checkRun{o: o, began: time.Now()},
-		storage:  storage,
-		workers:  make(chan struct{}, max(1, o.Workers)),
+		o: o, began: time.Now(),
+		storage: storage,
+		workers: make(chan struct{}, max(1, o.Workers)),
 	}
 	report := &BucketReport{}
 	backups, err := readBackups(ctx, storage) // before the listing; see checkEnds

@@ -139,7 +139,7 @@ func TestBucketAbortInGap(t *testing.T) {
 		batch, epochs := record.Batch(builder.Build()), []checkpoint.EpochEntry{{}}
 		batch.SetLeaderEpoch(0)
 		seg := remote.Segment{
-			Partition: remote.Partition{Topic: "t", TopicID: uuid.UUID{1}}, ID: uuid.UUID{2}, End: c.end, MaxTimestamp: 1, Size: int64(len(batch)), Epochs: epochs,
+			Topic: "t", TopicID: uuid.UUID{1}, ID: uuid.UUID{2}, End: c.end, MaxTimestamp: 1, Size: int64(len(batch)), Epochs: epochs,
 		}
 		orPanic(storage.Upload(t.Context(), &seg, remote.Files{
 			Log: bytes.NewReader(batch), LeaderEpochs: checkpoint.EncodeEpochs(epochs),

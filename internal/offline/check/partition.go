@@ -306,8 +306,7 @@ func (p *partition) reportMissingIdentity(path string) {
 
 // reason returns the text of a checkpoint error without the path.
 func reason(err error) string {
-	var e *checkpoint.CorruptError
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*checkpoint.CorruptError](err); ok {
 		return strings.TrimPrefix(e.Error(), e.Path+": ")
 	}
 	return err.Error()

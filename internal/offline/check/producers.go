@@ -104,7 +104,7 @@ func (w *producerWalk) batch(s *segmentCheck, b record.Batch, in batchInfo) {
 	r := w.producers[b.ProducerID()]
 	if r == nil {
 		r = &replayed{
-			ProducerEntry: files.ProducerEntry{ID: b.ProducerID(), Epoch: b.ProducerEpoch(), TxnFirstOffset: -1},
+			ID: b.ProducerID(), Epoch: b.ProducerEpoch(), TxnFirstOffset: -1,
 			dataTimestamp: -1,
 		}
 		r.forget()

@@ -171,8 +171,7 @@ func (p *partition) mayBeTornWrite(offset int64) bool {
 
 // plain returns the text of an error without the location, which the finding already has.
 func plain(err error) string {
-	var e *record.CorruptError
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*record.CorruptError](err); ok {
 		return e.Reason
 	}
 	return err.Error()

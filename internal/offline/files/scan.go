@@ -307,7 +307,7 @@ func (s *Scanner) search(from int64) (int64, error) {
 			return 0, err
 		}
 		n := len(window) - minFrame + 1
-		for i := 0; i < n; i++ {
+		for i := range n {
 			if window[i+16] > 2 || !s.candidate(window[i:], s.size-from-int64(i)) {
 				continue
 			}

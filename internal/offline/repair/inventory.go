@@ -176,10 +176,10 @@ func (d *logDir) addMissing(fsys vfs.FS) {
 				continue
 			}
 			d.partitions = append(d.partitions, &partition{
-				FoundPartition: logdir.FoundPartition{Partition: p, Path: d.File(p.String()), TopicID: t.ID},
-				dir:            d,
-				missing:        true,
-				idReason:       "the directory is missing",
+				Partition: p, Path: d.File(p.String()), TopicID: t.ID,
+				dir:      d,
+				missing:  true,
+				idReason: "the directory is missing",
 			})
 		}
 	}

@@ -4,15 +4,14 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 )
 
 func TestDiscardedSegmentBelowLogStart(t *testing.T) {
 	h := history{{Epoch: 1, StartOffset: 10}}
-	expired := &upload{Segment: remote.Segment{ID: uuid.UUID{1}, End: 4, Epochs: history{{}}}}
-	discarded := &upload{Segment: remote.Segment{ID: uuid.UUID{2}, Start: 5, End: 9, Epochs: history{{Epoch: 2, StartOffset: 5}}}}
-	kept := &upload{Segment: remote.Segment{ID: uuid.UUID{3}, Start: 10, End: 19, Epochs: h}}
+	expired := &upload{ID: uuid.UUID{1}, End: 4, Epochs: history{{}}}
+	discarded := &upload{ID: uuid.UUID{2}, Start: 5, End: 9, Epochs: history{{Epoch: 2, StartOffset: 5}}}
+	kept := &upload{ID: uuid.UUID{3}, Start: 10, End: 19, Epochs: h}
 	all := []*upload{expired, discarded, kept}
 	log := &plannedPartition{start: 10, end: 20, segments: []*upload{newest(reaching(all, 10))}}
 	log.findSpare(all, h)

@@ -3,14 +3,12 @@ package restore
 import (
 	"fmt"
 	"testing"
-
-	"github.com/gregor-kafka/gregor/internal/storage/remote"
 )
 
 func TestChain(t *testing.T) {
 	// segment returns an upload of the offsets from start to end of a log with the epochs h.
 	segment := func(start, end int64, h history) *upload {
-		return &upload{Segment: remote.Segment{Start: start, End: end, Epochs: h.within(start, end)}}
+		return &upload{Start: start, End: end, Epochs: h.within(start, end)}
 	}
 	first, clean, unclean := history{{}}, history{{}, {Epoch: 2, StartOffset: 25}}, history{{}, {Epoch: 2, StartOffset: 12}}
 	for _, c := range []struct {

@@ -113,7 +113,7 @@ func (p *plan) warnf(format string, args ...any) {
 func (p *plan) withoutBackup() (err error) {
 	p.warnf("the bucket has no usable backup, so there are no configs, ACLs or groups; topics get unlimited retention and no partitions after the last one with a segment, " +
 		"and deleted topics and records come back if their objects still exist")
-	p.old = &backup.Backup{Source: backup.Source{ClusterID: uuid.From(p.o.Random).String()}}
+	p.old = &backup.Backup{ClusterID: uuid.From(p.o.Random).String()}
 	p.old.Image, _, err = metadata.NewImage(p.old.ClusterID).Apply(quorum.DefaultRecords(), 0, 0)
 	return err
 }
@@ -230,7 +230,7 @@ func (p *plan) planGroups() {
 // firstBackup returns the backup of the new cluster.
 func (p *plan) firstBackup() *backup.Backup {
 	b := &backup.Backup{
-		Source:   backup.Source{ClusterID: p.image.ClusterID, Generation: p.topics[topic.RemoteLogMetadata].id},
+		ClusterID: p.image.ClusterID, Generation: p.topics[topic.RemoteLogMetadata].id,
 		Metadata: backup.MetadataOf(p.image, p.o.tier().Storage.Encrypts()), Image: p.image, Time: p.now, Groups: p.groups, Schemas: p.old.Schemas,
 	}
 	b.Brokers, b.Controllers, b.Deleted, b.Replaces = p.brokers, p.controllers, p.old.Deleted, p.survey.replaces

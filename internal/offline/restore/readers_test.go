@@ -22,7 +22,7 @@ func wantWiderAccess(t *testing.T, err error, cause string) {
 
 func TestArchiveThatLacksItsACLs(t *testing.T) {
 	_, o := archiveFixture(t, func(m *archive.Manifest) {
-		m.Gaps = []archive.Gap{{Missing: archive.Missing{Code: archive.SettingsUnread}, What: archive.UnreadACLs, Reason: "denied"}}
+		m.Gaps = []archive.Gap{{Code: archive.SettingsUnread, What: archive.UnreadACLs, Reason: "denied"}}
 	})
 	_, err := Run(t.Context(), o)
 	wantWiderAccess(t, err, "could not list the ACLs")

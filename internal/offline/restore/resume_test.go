@@ -37,7 +37,7 @@ func replicatedFixture(t *testing.T, batches, size int) (*storetest.Store, Optio
 		Topics: []*archive.Topic{{Name: "orders", Configs: map[string]string{"segment.ms": "2500"}, Partitions: []*archive.Partition{{Replicas: []int32{1, 2}, Start: 5, End: 9999}}}},
 		Groups: []archive.Group{{ID: "billing", Offsets: []archive.Offset{{Topic: "orders", Offset: 6}}}},
 	}
-	for _, name := range strings.Fields("a b c d e f") {
+	for name := range strings.FieldsSeq("a b c d e f") {
 		m.ACLs = append(m.ACLs, archive.ACL{ResourceType: 2, ResourceName: name, PatternType: 3, Principal: "User:" + name, Host: "*", Operation: 3, Permission: 3})
 		m.Quotas = append(m.Quotas, archive.Quota{Entity: map[string]*string{"user": &name}, Limits: map[string]float64{"producer_byte_rate": 1, "consumer_byte_rate": 2}})
 	}

@@ -81,12 +81,10 @@ func ReadCopy(o Options) (*Copy, error) {
 		return err
 	})
 	c := &Copy{
-		Extent: Extent{
-			End:       s.Log.EndOfEpoch(math.MaxInt32, s.Snapshots.Newest().End),
-			Committed: s.Log.Committed(),
-			Ancestry:  s.Log.Ancestry(),
-			Used:      new(s.Log.Ancestry().Point(used.end)),
-		},
+		End:        s.Log.EndOfEpoch(math.MaxInt32, s.Snapshots.Newest().End),
+		Committed:  s.Log.Committed(),
+		Ancestry:   s.Log.Ancestry(),
+		Used:       new(s.Log.Ancestry().Point(used.end)),
 		Image:      img,
 		Voters:     voterInfos(s.Log.Voters()),
 		Epoch:      s.State.Epoch(),
@@ -148,7 +146,7 @@ func DecodeCopy(b []byte, clusterID string) (*Copy, error) {
 	}
 	img, err := data.image(clusterID, end.snapshotID())
 	return &Copy{
-		Extent: Extent{End: end, Committed: data.ancestry.Point(end), Ancestry: data.ancestry},
+		End: end, Committed: data.ancestry.Point(end), Ancestry: data.ancestry,
 		Image:  img,
 		Voters: voterInfos(data.voters),
 	}, err

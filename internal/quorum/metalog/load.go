@@ -72,8 +72,8 @@ type loadedSnapshot struct {
 // may already be incomplete.
 func (s *Store) loadSnapshot() (loadedSnapshot, error) {
 	none := loadedSnapshot{
-		snapshot: snapshot{kraft: kraftState{votersOffset: -1}},
-		image:    metadata.NewImage(s.opts.ClusterID),
+		kraft: kraftState{votersOffset: -1},
+		image: metadata.NewImage(s.opts.ClusterID),
 	}
 	received, err := s.Snapshots.received()
 	if err != nil {

@@ -198,13 +198,11 @@ func (a *Agent) ReadCopy() (c *metalog.Copy, err error) {
 
 func (a *Agent) report(o metalog.Options, c *metalog.Copy) Report {
 	r := Report{
-		Node: recoveryplan.Node{
-			ID:        o.NodeID,
-			Leader:    metalog.NoNode,
-			Epoch:     c.End.Epoch,
-			EndOffset: c.End.Offset,
-			Topics:    c.Image.NumTopics(),
-		},
+		ID:             o.NodeID,
+		Leader:         metalog.NoNode,
+		Epoch:          c.End.Epoch,
+		EndOffset:      c.End.Offset,
+		Topics:         c.Image.NumTopics(),
 		ClusterID:      o.ClusterID,
 		History:        lineage.Of(c.Image).ID,
 		Log:            c.Extent,

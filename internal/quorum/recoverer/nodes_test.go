@@ -53,7 +53,7 @@ func imageOf(records ...metadata.Record) *metadata.Image {
 
 func voterOf(id int32) metalog.VoterInfo {
 	return metalog.VoterInfo{
-		Identity:  metalog.Identity{NodeID: id, DirectoryID: uuid.UUID{9, byte(id)}},
+		NodeID: id, DirectoryID: uuid.UUID{9, byte(id)},
 		Endpoints: []metadata.Endpoint{{Name: "CONTROLLER", Host: "controller", Port: uint16(id)}},
 	}
 }

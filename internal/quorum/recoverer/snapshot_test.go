@@ -87,7 +87,7 @@ func TestVoterInfo(t *testing.T) {
 			t.Errorf("%s: got %v, want %v", name, got, want)
 		}
 	}
-	standalone := metalog.VoterInfo{Identity: metalog.Identity{NodeID: 1, DirectoryID: uuid.UUID{7}}}
+	standalone := metalog.VoterInfo{NodeID: 1, DirectoryID: uuid.UUID{7}}
 	moved := metalog.VoterInfo{Identity: standalone.Identity, Endpoints: voterOf(9).Endpoints}
 	f("new address and disk", moved, moved, voterOf(1))
 	f("standalone", standalone, voterOf(1), voterOf(1), voterOf(2))

@@ -20,7 +20,7 @@ var someSubjects = []string{"a", "b", ":.c:a"}
 // randomRequest executes a request, which may fail.
 func randomRequest(rng *rand.Rand, r *Registry, change *store.Change) (err error) {
 	subject, number := someSubjects[rng.IntN(len(someSubjects))], 1+rng.Int32N(4)
-	s := Submission{Content: store.Content{Type: schema.Avro, Text: fmt.Sprintf(`{"type":"int","n":%d}`, rng.IntN(6))}}
+	s := Submission{Type: schema.Avro, Text: fmt.Sprintf(`{"type":"int","n":%d}`, rng.IntN(6))}
 	switch rng.IntN(10) {
 	case 0, 1, 2, 3:
 		if r.Mode(subject) == Import {

@@ -20,7 +20,7 @@ func TestTurnsRotateAndSmallWorkPasses(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		p, order := NewPool(limits), ""
 		var all sync.WaitGroup
-		for _, name := range strings.Split("aaaabbc", "") {
+		for name := range strings.SplitSeq("aaaabbc", "") {
 			all.Go(func() {
 				err := p.Do(t.Context(), User{Name: name}, func(task *Task) error {
 					if task.Charge(0, smallBytes+1) == nil {

@@ -27,7 +27,7 @@ func (s *Schema) validate(json []byte, budget *schema.Budget) (*jsontree.Value, 
 	if err != nil {
 		return nil, err
 	}
-	c := &checker{Schema: s, matcher: matcher{budget: budget}}
+	c := &checker{Schema: s, budget: budget}
 	err = c.check(s.root, v, nil)
 	return v, cmp.Or(c.budget.Err(), c.matcher.err, err)
 }

@@ -11,7 +11,7 @@ import (
 // values for each subschema, and takes the first that passes validation. The schema's own examples come first.
 func (s *Schema) Sample(string) ([]byte, error) {
 	budget := schema.NewBudget(nil, schema.SampleStepsMax)
-	v := (&sampler{checker: checker{Schema: s, matcher: matcher{budget: budget}}}).value(s.root)
+	v := (&sampler{Schema: s, budget: budget}).value(s.root)
 	if v == nil || budget.Err() != nil {
 		return nil, schema.ErrNoSample
 	}

@@ -78,7 +78,7 @@ func (c *compiler) compile(path, text string, lenient bool) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := linker{builder: builder{File: f, budget: c.budget}, lenient: lenient, find: withStandardFiles(c.reference)}
+	l := linker{File: f, budget: c.budget, lenient: lenient, find: withStandardFiles(c.reference)}
 	l.others = sync.OnceValue(func() (files []*File) { // Confluent's registry finds these types without an import
 		if path == "" {
 			for _, name := range slices.Sorted(maps.Keys(c.texts)) {

@@ -27,7 +27,7 @@ type linker struct {
 // Link resolves the names in f, unless that was done before. find returns the linked file for an import, or nil. Standard files
 // need not be found, and another missing import is an error only if f needs a type from it.
 func (f *File) Link(find func(path string) (*File, error)) error {
-	return (&linker{builder: builder{File: f, budget: freeBudget()}, find: withStandardFiles(find)}).link()
+	return (&linker{File: f, budget: freeBudget(), find: withStandardFiles(find)}).link()
 }
 
 func importCycle(origin string) error {

@@ -83,7 +83,7 @@ func (o *option) hasExtensionAfterField() bool {
 
 // fold replaces names with several parts by values in braces.
 func fold(options []*option) []*option {
-	options = slices.Concat((&printer{style: style{resolved: true, folded: true}}).byName(options)...)
+	options = slices.Concat((&printer{resolved: true, folded: true}).byName(options)...)
 	for _, o := range options {
 		o.name = strings.TrimPrefix(o.fullName(), ".")
 		if o.hasMembers() {

@@ -14,7 +14,7 @@ func (s *Schema) withOrder(d schema.Digest) []schema.Digest {
 	if s.fromDescriptor && s.skipsEntries() {
 		counting = withoutEntry
 	}
-	p, matters, shifted := printer{style: style{resolved: true, skipEntries: s.skipsEntries()}}, false, false
+	p, matters, shifted := printer{resolved: true, skipEntries: s.skipsEntries()}, false, false
 	for scope := range s.nodes() {
 		if scope.kind != messageNode {
 			continue

@@ -45,7 +45,7 @@ func SettingsOf(configs map[string]string) Settings {
 
 // UnknownPolicy returns the Policy of a cluster whose ACLs could not be read.
 func UnknownPolicy(reason string) Policy {
-	return Policy{Settings: Settings{Enforced: true}, Unknown: reason}
+	return Policy{Enforced: true, Unknown: reason}
 }
 
 // IndexOf returns an Index with the given ACLs.

@@ -32,11 +32,9 @@ type testCluster struct {
 func drawCluster(t *rapid.T) testCluster {
 	binding := rapid.Custom(func(t *rapid.T) Binding {
 		return Binding{
-			Pattern: Pattern{
-				Type: rapid.SampledFrom([]ResourceType{Topic, Topic, Topic, Group}).Draw(t, "type"),
-				Kind: rapid.SampledFrom([]PatternType{Literal, Prefixed}).Draw(t, "kind"),
-				Name: rapid.SampledFrom([]string{"*", "a", "ab", "abc"}).Draw(t, "name"),
-			},
+			Type:       rapid.SampledFrom([]ResourceType{Topic, Topic, Topic, Group}).Draw(t, "type"),
+			Kind:       rapid.SampledFrom([]PatternType{Literal, Prefixed}).Draw(t, "kind"),
+			Name:       rapid.SampledFrom([]string{"*", "a", "ab", "abc"}).Draw(t, "name"),
 			Principal:  rapid.SampledFrom(append([]security.Principal{WildcardPrincipal}, readerUsers...)).Draw(t, "principal"),
 			Host:       rapid.SampledFrom(readerHosts).Draw(t, "host"),
 			Operation:  rapid.SampledFrom([]Operation{Read, All, Read, Write, Describe}).Draw(t, "operation"),
@@ -126,7 +124,7 @@ func checkWidens(t *rapid.T) {
 
 // policyOf parses ACLs such as "Allow alice Read t* 10.0.0.0/8", and the word "everyone".
 func policyOf(lines ...string) Policy {
-	p := Policy{Settings: Settings{Enforced: true}}
+	p := Policy{Enforced: true}
 	var list []Binding
 	for _, line := range lines {
 		if line == "everyone" {

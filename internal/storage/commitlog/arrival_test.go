@@ -121,7 +121,7 @@ func TestLateSegmentIsNotable(t *testing.T) {
 	f := func(name string, retention, delay, stayed time.Duration, produced, want bool) {
 		t.Helper()
 		arrived := now.Add(-stayed)
-		s := LateSegment{Age: Age{Largest: arrived.Add(-delay).UnixMilli(), Arrived: arrived.UnixMilli()}, Produced: produced}
+		s := LateSegment{Largest: arrived.Add(-delay).UnixMilli(), Arrived: arrived.UnixMilli(), Produced: produced}
 		if got := s.IsNotable(retention.Milliseconds(), now); got != want {
 			t.Errorf("%s: got %t, want %t", name, got, want)
 		}

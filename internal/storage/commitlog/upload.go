@@ -151,7 +151,7 @@ func (l *Log) describeUpload(ctx context.Context, u *Upload, i int) error {
 		return err
 	}
 	u.Segment = remote.Segment{
-		Partition:     remote.Partition{Topic: l.partition.Topic, TopicID: l.TopicID(), Index: l.partition.Partition},
+		Topic: l.partition.Topic, TopicID: l.TopicID(), Index: l.partition.Partition,
 		Start:         s.BaseOffset(),
 		End:           s.Next - 1,
 		MaxTimestamp:  largest,

@@ -58,7 +58,7 @@ func (c *Cleaner) Examine(ctx context.Context, l *commitlog.Log, offset int64, b
 	r := c.newRun(ctx, l, Plan{})
 	defer r.view.Release()
 	r.reading.hasher = newHasher(r.random)
-	x := examination{run: r, Finding: Finding{SupersededBy: -1, GaveUpAt: -1}, open: map[int64]int64{}}
+	x := examination{run: r, SupersededBy: -1, GaveUpAt: -1, open: map[int64]int64{}}
 	for _, p := range l.ProducersInTransaction() {
 		x.open[p.ProducerID] = p.TxnStartOffset
 	}

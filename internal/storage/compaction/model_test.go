@@ -90,7 +90,7 @@ func (h *history) append(k kind) {
 	}
 	info := h.put(k, records...)
 	for i, s := range records {
-		e := event{seen: seen{offset: info.FirstOffset + int64(i), key: s[:1], tombstone: len(s) == 1}}
+		e := event{offset: info.FirstOffset + int64(i), key: s[:1], tombstone: len(s) == 1}
 		if !e.tombstone {
 			e.value = s[2:]
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"math/bits"
+	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
@@ -104,8 +105,8 @@ func (m *offsetMap) resize(n int) {
 			old[i].offset = ^old[i].offset
 		}
 	}
-	for i := len(old) - 1; i >= 0; i-- {
-		for old[i].offset < 0 {
+	for i, o := range slices.Backward(old) {
+		for o.offset < 0 {
 			m.move(i)
 		}
 	}

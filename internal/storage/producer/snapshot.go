@@ -139,8 +139,8 @@ func isUnusable(err error) bool {
 // if there is none. It removes the corrupt files that it finds. Kafka ignores a snapshot at the log start offset, and
 // therefore forgets its producers when all records are deleted.
 func (s *Snapshots) Load(oldest, end int64) (*State, error) {
-	for i := len(s.Offsets) - 1; i >= 0; i-- {
-		offset := s.Offsets[i]
+	for _, offset := range slices.Backward(s.Offsets) {
+
 		if offset > end || offset < oldest {
 			continue
 		}
@@ -280,8 +280,8 @@ func (keepFiles) Remove(string) error {
 
 // Newest returns the offset of the first snapshot that Load would try, or -1.
 func (s *Snapshots) Newest(oldest, end int64) int64 {
-	for i := len(s.Offsets) - 1; i >= 0; i-- {
-		if offset := s.Offsets[i]; offset >= oldest && offset <= end {
+	for _, offset := range slices.Backward(s.Offsets) {
+		if offset >= oldest && offset <= end {
 			return offset
 		}
 	}

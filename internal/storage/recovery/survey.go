@@ -114,7 +114,7 @@ func (s *Survey) add(r MissingRange, logStart int64) {
 // gapAfter returns the offsets between the last batch of segments[i] and the next segment. The range may be empty.
 func (f *Findings) gapAfter(i int) (MissingRange, error) {
 	seg := f.segments[i]
-	gap := MissingRange{Loss: checkpoint.Loss{First: math.MaxInt64, End: f.segments[i+1].base}, Kind: Unexplained}
+	gap := MissingRange{First: math.MaxInt64, End: f.segments[i+1].base, Kind: Unexplained}
 	if seg.verified != nil { // the scan has compared its indexes with its batches
 		gap.First = seg.verified.end
 		return gap, nil
@@ -130,7 +130,7 @@ func (f *Findings) gapAfter(i int) (MissingRange, error) {
 		d, lost = list[len(list)-1], true
 	}
 	if lost {
-		gap = MissingRange{Loss: checkpoint.Loss{First: d.First, End: d.End}, Kind: Lost, Cause: d.Err}
+		gap = MissingRange{First: d.First, End: d.End, Kind: Lost, Cause: d.Err}
 	}
 	return gap, err
 }

@@ -2,6 +2,7 @@ package segment
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -144,8 +145,8 @@ func (c *clockCache) remove(s *slot) bool {
 func (c *clockCache) evictIdle() {
 	c.mu.Lock()
 	var todo []evict
-	for i := len(c.ring) - 1; i >= 0; i-- {
-		if s := c.ring[i]; !s.used.Swap(false) {
+	for _, s := range slices.Backward(c.ring) {
+		if !s.used.Swap(false) {
 			todo = append(todo, c.dropLocked(s))
 		}
 	}

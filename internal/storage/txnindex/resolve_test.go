@@ -66,7 +66,7 @@ func TestResolveUnresolved(t *testing.T) {
 	txn := Undecided{1, 12, 16}
 	f := func(name string, change func(*Input, *Unresolved), want string) {
 		t.Helper()
-		u := Unresolved{UnresolvedTxn: producer.UnresolvedTxn{ProducerID: 1, First: segment.Place{Offset: 12}, LostFirst: 15, LostEnd: 16}}
+		u := Unresolved{ProducerID: 1, First: segment.Place{Offset: 12}, LostFirst: 15, LostEnd: 16}
 		in := Input{Base: 10, End: 30, Open: []segment.OpenTxn{u.AsOpen()}}
 		change(&in, &u)
 		in.Unresolved = []Unresolved{u}

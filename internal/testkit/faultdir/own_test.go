@@ -279,7 +279,7 @@ func (w *writer) commit(c *client, group string, offset int64) {
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group, req.Generation = group, -1
 	req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "plain", Partitions: []kmsg.OffsetCommitRequestTopicPartition{
-		{Partition: 0, Offset: offset, LeaderEpoch: -1}, {Partition: 2, Offset: offset + 1, LeaderEpoch: 0, Metadata: kmsg.StringPtr("what is known")},
+		{Partition: 0, Offset: offset, LeaderEpoch: -1}, {Partition: 2, Offset: offset + 1, LeaderEpoch: 0, Metadata: new("what is known")},
 	}}}
 	w.await("a commit", func() bool {
 		_, err := request[*kmsg.FindCoordinatorResponse](c, 4, find)

@@ -40,11 +40,12 @@ type Run struct {
 }
 
 func (r Run) String() string {
-	s := r.Fixture
+	var s strings.Builder
+	s.WriteString(r.Fixture)
 	for _, f := range r.Faults {
-		s += ": " + f.String()
+		s.WriteString(": " + f.String())
 	}
-	return s
+	return s.String()
 }
 
 // run chooses the faults of a seed.

@@ -110,7 +110,7 @@ func (f *fixture) unpackNodes() {
 func (f *fixture) configure(id int, keyDir string) {
 	absolute := strings.NewReplacer("=node", "=/node", ",node", ",/node", "file://./", "file:///")
 	f.settings[id] = map[string]string{}
-	for _, line := range strings.Fields(absolute.Replace(f.read(f.files, fmt.Sprintf("/node%d.properties", id)))) {
+	for line := range strings.FieldsSeq(absolute.Replace(f.read(f.files, fmt.Sprintf("/node%d.properties", id)))) {
 		key, value, _ := strings.Cut(line, "=")
 		if strings.HasSuffix(key, ".key.file") {
 			value = filepath.Join(keyDir, value)

@@ -134,7 +134,7 @@ type totals struct {
 }
 
 func newTotals() *totals {
-	return &totals{Result: Result{Faults: map[string]int{}, Outages: map[string]time.Duration{}}, began: time.Now()}
+	return &totals{Faults: map[string]int{}, Outages: map[string]time.Duration{}, began: time.Now()}
 }
 
 func (s *totals) add(r Result) {

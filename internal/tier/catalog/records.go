@@ -86,7 +86,7 @@ func (c *change) decode(value []byte) error {
 	if b := r.bytes(); string(b) != name {
 		name = string(b)
 	}
-	*c = change{kind: kind, Segment: remote.Segment{Epochs: c.Epochs[:0]}}
+	*c = change{kind: kind, Epochs: c.Epochs[:0]}
 	c.Partition = remote.Partition{Topic: name, TopicID: r.UUID(), Index: r.Int32()}
 	r.tags()
 	if kind != kindPartitionDeletion {

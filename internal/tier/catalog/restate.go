@@ -61,7 +61,7 @@ func (v *View) covers(e *entry) (covered bool) {
 // neutralValue returns a valid value for a shard that changes no reader's state, to carry a header. It updates a segment
 // of the metadata topic itself, which is never tiered.
 func (r *replay) neutralValue(s *shard) []byte {
-	none := remote.Segment{Partition: remote.Partition{Topic: topic.RemoteLogMetadata, TopicID: r.topicID}, ID: r.topicID, State: remote.DeleteFinished}
+	none := remote.Segment{Topic: topic.RemoteLogMetadata, TopicID: r.topicID, ID: r.topicID, State: remote.DeleteFinished}
 	for r.shardOf(none.Partition) != s {
 		none.Index++
 	}

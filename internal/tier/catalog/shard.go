@@ -131,7 +131,7 @@ func (s *shard) apply(c *change) error {
 }
 
 func (s *shard) newPartition(name remote.Partition, segments int) *partition {
-	p := &partition{View: View{partition: name}, byID: make(map[uuid.UUID]*entry, segments)}
+	p := &partition{partition: name, byID: make(map[uuid.UUID]*entry, segments)}
 	s.partitions[keyOf(name)] = p
 	return p
 }

@@ -43,10 +43,9 @@ func (b Boundary) Markers(first, last, timestamp int64) (markers []Marker) {
 		if last >= 0 && (outcome.LastOffset > last || at > last) {
 			continue
 		}
-		m := Marker{FirstOffset: info.TxnStartOffset, EndTxn: record.EndTxn{
+		m := Marker{FirstOffset: info.TxnStartOffset,
 			Type: record.ControlAbort, ProducerID: info.ProducerID, ProducerEpoch: info.ProducerEpoch, CoordinatorEpoch: max(info.CoordinatorEpoch, 0),
-			Timestamp: timestamp, BaseOffset: at,
-		}}
+			Timestamp: timestamp, BaseOffset: at}
 		switch {
 		case outcome.Aborted:
 		case first == b.End && outcome.Whole:

@@ -19,8 +19,8 @@ func TestElectionWithoutChangeIsNoRollback(t *testing.T) {
 		Ancestry: metalog.Ancestry{{Epoch: 1, Stamp: 1}, {Epoch: 2, Offset: 10, Stamp: 2}},
 	}
 	f := func(name string, node int32, offset int64, stamp uint32, wantFrozen bool) {
-		p := &peer{session: session{node: node, epoch: 9}}
-		p.Role, p.Metadata = roleOwner, metalog.Point{OffsetAndEpoch: metalog.OffsetAndEpoch{Offset: offset, Epoch: 2}, Stamp: stamp}
+		p := &peer{node: node, epoch: 9}
+		p.Role, p.Metadata = roleOwner, metalog.Point{Offset: offset, Epoch: 2, Stamp: stamp}
 		if err := checkHistory(facts, []*peer{p}, "tier"); (err != nil) != wantFrozen {
 			t.Errorf("%s: got %v, want a freeze: %v", name, err, wantFrozen)
 		}

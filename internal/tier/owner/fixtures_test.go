@@ -52,7 +52,7 @@ func must[T any](v T, err error) T {
 }
 
 func pointAt(offset int64, epoch int32, stamp uint32) metalog.Point {
-	return metalog.Point{OffsetAndEpoch: metalog.OffsetAndEpoch{Offset: offset, Epoch: epoch}, Stamp: stamp}
+	return metalog.Point{Offset: offset, Epoch: epoch, Stamp: stamp}
 }
 
 func sessionOf(node int32, epoch int64) session {
@@ -86,7 +86,7 @@ func factsWith(brokers ...int32) *Facts {
 }
 
 func peerOf(node int32, epoch int64, r role, seen metalog.Point) *peer {
-	return &peer{session: sessionOf(node, epoch), presence: presence{Role: r, Sequence: 1, Metadata: seen, URL: tierURL}}
+	return &peer{session: sessionOf(node, epoch), Role: r, Sequence: 1, Metadata: seen, URL: tierURL}
 }
 
 // crashed returns the predecessor of broker 1's process. It may still be running, if this cluster is a copy.
@@ -267,7 +267,7 @@ func (b *broker) unmount() (mount func()) {
 // segmentOf returns the nth segment of topic-1, whose event timestamp is n.
 func segmentOf(n int64) *remote.Segment {
 	return &remote.Segment{
-		Partition: remote.Partition{Topic: "topic-1", TopicID: metatest.TopicID(1)}, ID: uuid.UUID{3, byte(n)}, Start: 10 * n, End: 10*n + 9,
+		Topic: "topic-1", TopicID: metatest.TopicID(1), ID: uuid.UUID{3, byte(n)}, Start: 10 * n, End: 10*n + 9,
 		Size: 1, EventTimestamp: n, Epochs: []checkpoint.EpochEntry{{StartOffset: 10 * n}}, State: remote.CopyFinished,
 	}
 }
@@ -289,7 +289,7 @@ func (b *broker) upload(segments ...int64) {
 
 // restore stores the backup of a cluster that was restored from others.
 func (b *broker) restore(generation uuid.UUID, from ...backup.ID) {
-	restored := backup.Backup{Source: backup.Source{ClusterID: "c", Generation: generation}, Metadata: backup.Metadata{Replaces: from}, Time: time.Now()}
+	restored := backup.Backup{ClusterID: "c", Generation: generation, Replaces: from, Time: time.Now()}
 	must(0, restored.Save(b.t.Context(), b.Storage))
 }
 

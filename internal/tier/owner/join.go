@@ -109,7 +109,7 @@ func (v *verifier) checkTraces(ctx context.Context) error {
 	if t.Epoch == 0 || v.owned || hasOwner(v.peers) {
 		return nil
 	}
-	end := metalog.Point{OffsetAndEpoch: metalog.OffsetAndEpoch{Offset: t.Offset + 1, Epoch: t.Epoch}}
+	end := metalog.Point{Offset: t.Offset + 1, Epoch: t.Epoch}
 	v.catchUp(ctx, func() bool { return v.facts.lacksPoint(end) && v.facts.mayLag(end) })
 	if !v.facts.lacksPoint(end) {
 		return nil

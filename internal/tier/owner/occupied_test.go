@@ -14,7 +14,7 @@ func TestTierOfAClusterWithTheSameTopics(t *testing.T) {
 	occupy := func(b *broker, history string, records []metadata.Record) {
 		f := Facts{Image: metadata.NewImage("c"), LogEnd: current.OffsetAndEpoch}
 		f.apply(records...)
-		other := backup.Backup{Source: backup.Source{ClusterID: "c", Generation: theirs.Generation}, Metadata: backup.MetadataOf(f.Image, false), Time: time.Now()}
+		other := backup.Backup{ClusterID: "c", Generation: theirs.Generation, Metadata: backup.MetadataOf(f.Image, false), Time: time.Now()}
 		other.History = history
 		must(0, other.Save(b.t.Context(), b.Storage))
 	}

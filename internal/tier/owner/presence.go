@@ -64,7 +64,7 @@ func uploadOf(s *remote.Segment) upload {
 func (u upload) segment() remote.Segment {
 	topicID, _ := uuid.Parse(u.TopicID)
 	id, _ := uuid.Parse(u.ID)
-	return remote.Segment{Partition: remote.Partition{Topic: u.Topic, TopicID: topicID, Index: u.Partition}, ID: id, Start: u.Start, End: -1}
+	return remote.Segment{Topic: u.Topic, TopicID: topicID, Index: u.Partition, ID: id, Start: u.Start, End: -1}
 }
 
 // encode returns a line with a CRC-32, followed by the JSON that it covers.

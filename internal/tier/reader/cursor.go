@@ -49,7 +49,7 @@ type cursor struct {
 
 // open returns a cursor that is at or shortly before the batch that has the first offset of s.
 func (a *attempt) open(s span, ahead int) (*cursor, error) {
-	c := &cursor{window: window{a: a, seg: s.Segment, ahead: int64(ahead)}, span: s, last: s.Start - 1}
+	c := &cursor{a: a, seg: s.Segment, ahead: int64(ahead), span: s, last: s.Start - 1}
 	if s.from <= s.Start {
 		return c, nil
 	}
@@ -129,8 +129,8 @@ func (c *cursor) parse(head []byte, position int64) (batch, error) {
 	}
 	h := record.Batch(head)
 	return batch{
-		BatchPosition: segment.BatchPosition{BaseOffset: h.BaseOffset(), Position: position, Size: int(size)},
-		last:          h.LastOffset(), maxTimestamp: h.MaxTimestamp(), producerID: h.ProducerID(), epoch: h.LeaderEpoch(),
+		BaseOffset: h.BaseOffset(), Position: position, Size: int(size),
+		last: h.LastOffset(), maxTimestamp: h.MaxTimestamp(), producerID: h.ProducerID(), epoch: h.LeaderEpoch(),
 		transactional: h.IsTransactional(), control: h.IsControl(),
 	}, nil
 }

@@ -56,7 +56,7 @@ func run(t *testing.T, o remote.Options, test func(*fixture)) {
 		f.Reader = New(storage, catalog.NewMemory(), testSettings(), slog.New(slog.NewTextHandler(&f.logged, nil)))
 		defer f.Close()
 		f.log = f.newLog()
-		f.source = Source{Partition: remote.Partition{Topic: "t", TopicID: uuid.UUID{1}}, Log: f.log, Wake: func() {
+		f.source = Source{Topic: "t", TopicID: uuid.UUID{1}, Log: f.log, Wake: func() {
 			select {
 			case f.woken <- struct{}{}:
 			default:

@@ -128,7 +128,7 @@ func skipAmbiguous(list []*candidate) (conflicts []extension.SegmentConflict) {
 
 func (c *candidate) conflicting() extension.ConflictingSegment {
 	return extension.ConflictingSegment{
-		ID: c.ID.String(), OffsetRange: extension.OffsetRange{First: c.Start, Last: c.End}, Uploaded: time.UnixMilli(c.EventTimestamp).UTC(),
+		ID: c.ID.String(), First: c.Start, Last: c.End, Uploaded: time.UnixMilli(c.EventTimestamp).UTC(),
 	}
 }
 

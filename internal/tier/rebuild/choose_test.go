@@ -6,14 +6,13 @@ import (
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
-	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
 )
 
 func TestChoose(t *testing.T) {
 	x := extent{catalog.LogEpochs{Epochs: []checkpoint.EpochEntry{{Epoch: 1, StartOffset: 10}, {Epoch: 3, StartOffset: 30}}, End: 40}, 10, 30, 3}
 	s := func(epoch int32, start, end int64) *candidate {
-		return &candidate{Segment: remote.Segment{Start: start, End: end, Epochs: []checkpoint.EpochEntry{{Epoch: epoch, StartOffset: start}}}}
+		return &candidate{Start: start, End: end, Epochs: []checkpoint.EpochEntry{{Epoch: epoch, StartOffset: start}}}
 	}
 	rivals := func(a, b *candidate) { a.rivals, b.rivals = append(a.rivals, b), append(b.rivals, a) }
 	f := func(want string, list ...*candidate) {

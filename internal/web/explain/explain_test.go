@@ -126,8 +126,8 @@ func fill(v reflect.Value, n *int) {
 			v.Set(reflect.ValueOf(epoch.Add(time.Duration(*n) * time.Second)))
 			return
 		}
-		for i := range v.NumField() {
-			fill(v.Field(i), n)
+		for _, field := range v.Fields() {
+			fill(field, n)
 		}
 	case reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))

@@ -22,6 +22,6 @@ func TestTotalIsPartialWithoutCommittedOffsets(t *testing.T) {
 	f("the other partitions are empty", false, []int64{0, 5, 0})
 	f("another partition has records", true, []int64{0, 5, 5000})
 	f("the end of another partition is unknown", true, []int64{unknown, 5, 0})
-	f("a consumer has never committed", true, []int64{0, 5}, group.Detail{Listing: group.Listing{Type: "classic", ProtocolType: "consumer"}, Members: 1})
-	f("Connect workers never commit", false, []int64{0, 5}, group.Detail{Listing: group.Listing{Type: "classic", ProtocolType: "connect"}, Members: 1})
+	f("a consumer has never committed", true, []int64{0, 5}, group.Detail{Type: "classic", ProtocolType: "consumer", Members: 1})
+	f("Connect workers never commit", false, []int64{0, 5}, group.Detail{Type: "classic", ProtocolType: "connect", Members: 1})
 }

@@ -42,9 +42,10 @@ func debianFiles(ctx context.Context, o Options, arch string) (tree, error) {
 	}
 	t, all := tree{}, map[string][]byte{}
 	wanted := map[string]string{"usr/bin/bash": "usr/bin/bash-static", "usr/bin/busybox": "usr/bin/busybox"}
-	sources := "These files are unmodified copies from Debian packages. Their copyright files are in /usr/share/doc, and\n" +
+	var sources strings.Builder
+	sources.WriteString("These files are unmodified copies from Debian packages. Their copyright files are in /usr/share/doc, and\n" +
 		"their licenses are in /usr/share/common-licenses. The complete source code is in the source packages that are\n" +
-		"named below. \"apt-get source NAME=VERSION\" downloads one, and Debian's snapshot archive keeps superseded versions.\n"
+		"named below. \"apt-get source NAME=VERSION\" downloads one, and Debian's snapshot archive keeps superseded versions.\n")
 	for _, p := range Packages(arch) {
 		deb, err := fetch(ctx, client, cacheDir, p, mirrors...)
 		if err != nil {
@@ -55,9 +56,9 @@ func debianFiles(ctx context.Context, o Options, arch string) (tree, error) {
 		}
 		copyright := "usr/share/doc/" + p.Name + "/copyright"
 		wanted[copyright] = copyright
-		sources += fmt.Sprintf("\n%s %s (%s)\n  source package: %s\n", p.Name, p.Version, p.License, sourceName(p.Source, p.SourceVersion))
+		fmt.Fprintf(&sources, "\n%s %s (%s)\n  source package: %s\n", p.Name, p.Version, p.License, sourceName(p.Source, p.SourceVersion))
 		if p.BuiltUsing != "" {
-			sources += "  statically linked with the GNU C Library: " + sourceName("glibc", p.BuiltUsing) + "\n"
+			sources.WriteString("  statically linked with the GNU C Library: " + sourceName("glibc", p.BuiltUsing) + "\n")
 		}
 	}
 	for _, license := range []string{"GPL-2", "GPL-3", "LGPL-2.1", "MPL-2.0"} {
@@ -83,7 +84,7 @@ func debianFiles(ctx context.Context, o Options, arch string) (tree, error) {
 		return nil, errors.New("no Debian package of the image has CA certificates")
 	}
 	t.addFile("etc/ssl/certs/ca-certificates.crt", 0o644, bundle)
-	t.addFile("usr/share/doc/SOURCES", 0o644, []byte(sources))
+	t.addFile("usr/share/doc/SOURCES", 0o644, []byte(sources.String()))
 	return t, nil
 }
 

@@ -12,7 +12,7 @@ func TestHideSecrets(t *testing.T) {
 		t.Helper()
 		c := &admin.Configs{
 			Resource: admin.ConfigResource{Kind: admin.BrokerConfigs, Name: "1"},
-			Configs:  []admin.Config{{Key: key, ConfigValue: admin.ConfigValue{Value: &value}, Default: &value}},
+			Configs:  []admin.Config{{Key: key, Value: &value, Default: &value}},
 		}
 		hideSecrets(c)
 		if got := c.Configs[0]; *got.Value != want || *got.Default != want {

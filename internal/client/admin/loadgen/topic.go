@@ -110,17 +110,18 @@ func (t *temporaryTopic) remove(ctx context.Context) error {
 		_ = admin.NewClient(t.client).PurgeDeletedTopic(ctx, t.Name, t.ID) // otherwise the data goes after the grace period
 		return nil
 	}
-	command := "gregor topics delete " + t.Name + " --broker " + strings.Join(t.o.Brokers.Addresses, ",")
+	var command strings.Builder
+	command.WriteString("gregor topics delete " + t.Name + " --broker " + strings.Join(t.o.Brokers.Addresses, ","))
 	if t.o.Brokers.ConfigFile != "" {
-		command += " --command-config " + strconv.Quote(t.o.Brokers.ConfigFile)
+		command.WriteString(" --command-config " + strconv.Quote(t.o.Brokers.ConfigFile))
 	}
 	for key, value := range t.o.Brokers.Properties {
 		if !admin.IsSecretProperty(key) {
-			command += " -X " + strconv.Quote(key+"="+value)
+			command.WriteString(" -X " + strconv.Quote(key+"="+value))
 		}
 	}
 	if t.o.Brokers.Tunnel {
-		command += " --tunnel"
+		command.WriteString(" --tunnel")
 	}
-	return fmt.Errorf("cannot delete the temporary topic: %v\nto delete it, run: %s", err, command)
+	return fmt.Errorf("cannot delete the temporary topic: %v\nto delete it, run: %s", err, command.String())
 }

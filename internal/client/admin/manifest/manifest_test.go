@@ -227,7 +227,7 @@ func TestOnlyPruneDeletes(t *testing.T) {
 		f.apply(everything, Options{}, created)
 		_, err := f.client.CreateTopics(f.Context(), admin.CreateOptions{Partitions: 1, ReplicationFactor: 1}, "__reserved")
 		f.must(err)
-		literalStar := acl.Binding{Pattern: acl.Pattern{Type: acl.Group, Kind: acl.Literal, Name: "a*"}, Principal: "User:a", Host: "*", Operation: acl.Read, Permission: acl.Deny}
+		literalStar := acl.Binding{Type: acl.Group, Kind: acl.Literal, Name: "a*", Principal: "User:a", Host: "*", Operation: acl.Read, Permission: acl.Deny}
 		f.must(f.client.AddACL(f.Context(), literalStar))
 		throttle, err := f.client.PlanConfigs(f.Context(), admin.ConfigResource{Kind: admin.TopicConfigs, Name: "orders"},
 			[]admin.ConfigEdit{{Key: "leader.replication.throttled.replicas", Op: kmsg.IncrementalAlterConfigOpSet, Value: "*"}}, false)

@@ -33,7 +33,7 @@ type Source struct {
 
 // Parse reads a manifest. Its error lists the mistakes with their lines.
 func Parse(s Source) (*File, error) {
-	p := &parser{reader: reader{mistakes: mistakes{file: s.Name}}, source: s, file: &File{name: s.Name, sections: map[Kind]int{}}}
+	p := &parser{mistakes: mistakes{file: s.Name}, source: s, file: &File{name: s.Name, sections: map[Kind]int{}}}
 	if root := p.document(); root != nil {
 		p.sections(entry{"the file", root.Line, root})
 	}

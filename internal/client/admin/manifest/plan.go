@@ -83,7 +83,7 @@ type planner struct {
 // NewPlan compares a cluster with a file, and has the cluster validate the changes. It reads only the sections that the
 // file has, so the user needs no permissions for the others.
 func NewPlan(ctx context.Context, client *admin.Client, f *File, o Options) (*Plan, error) {
-	p := &planner{mistakes: mistakes{file: f.name}, client: client, manifest: f, options: o, plan: &Plan{Changes: []*Change{}, Unlisted: map[Kind]int{}}}
+	p := &planner{file: f.name, client: client, manifest: f, options: o, plan: &Plan{Changes: []*Change{}, Unlisted: map[Kind]int{}}}
 	if err := p.readApplied(ctx); err != nil {
 		return nil, err
 	}

@@ -142,7 +142,8 @@ func Save(dir string, p Profile, replace bool) error {
 	if _, err := os.Stat(path); err == nil && !replace {
 		return fmt.Errorf("profile %q exists; add --replace to overwrite it", p.Name)
 	}
-	text := brokersKey + "=" + properties.Escape(strings.Join(p.Brokers, ",")) + "\n"
+	var text strings.Builder
+	text.WriteString(brokersKey + "=" + properties.Escape(strings.Join(p.Brokers, ",")) + "\n")
 	if p.CommandConfig != "" {
 		if _, err := os.Stat(p.CommandConfig); err != nil {
 			return fmt.Errorf("--command-config: %w", err)
@@ -151,12 +152,12 @@ func Save(dir string, p Profile, replace bool) error {
 		if err != nil {
 			return err
 		}
-		text += configKey + "=" + properties.Escape(absolute) + "\n"
+		text.WriteString(configKey + "=" + properties.Escape(absolute) + "\n")
 	}
 	for _, key := range slices.Sorted(maps.Keys(p.Properties)) {
-		text += propertyPrefix + key + "=" + properties.Escape(p.Properties[key]) + "\n"
+		text.WriteString(propertyPrefix + key + "=" + properties.Escape(p.Properties[key]) + "\n")
 	}
-	return writeFile(path, text)
+	return writeFile(path, text.String())
 }
 
 // Use makes a profile the current one. With an empty name, no profile is current.

@@ -24,7 +24,7 @@ func TestOffsetRange(t *testing.T) {
 		t.Helper()
 		var r OffsetRange
 		var err error
-		for _, value := range strings.Split(values, " ") {
+		for value := range strings.SplitSeq(values, " ") {
 			err = r.Add(value, now)
 		}
 		if got := show(r.From) + " " + show(r.To); err == nil && got != want || err != nil && !strings.Contains(err.Error(), want) {

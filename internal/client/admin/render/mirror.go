@@ -114,14 +114,15 @@ func progressCells(state mirroring.State, p mirroring.Progress) []any {
 
 // Mirrors returns a table of mirrors, followed by their problems.
 func Mirrors(list []mirroring.Mirror) string {
-	text := table("MIRROR,STATE,SOURCE,TOPICS,PARTITIONS,LAG,LAG-TIME,COPIED,REMAINING,LAST-CONTACT", list, func(m mirroring.Mirror) []any {
+	var text strings.Builder
+	text.WriteString(table("MIRROR,STATE,SOURCE,TOPICS,PARTITIONS,LAG,LAG-TIME,COPIED,REMAINING,LAST-CONTACT", list, func(m mirroring.Mirror) []any {
 		return slices.Concat([]any{m.Name, string(m.State), m.Definition.Origin(), m.NumTopics, m.NumPartitions},
 			progressCells(m.State, m.Progress), []any{timeSince(m.LastContact)})
-	})
+	}))
 	for _, m := range list {
-		text += labelled("problem: "+m.Name, withoutMirrorName(m.Name, m.Problems))
+		text.WriteString(labelled("problem: "+m.Name, withoutMirrorName(m.Name, m.Problems)))
 	}
-	return text
+	return text.String()
 }
 
 // Mirror returns a summary, a table of topics and what needs attention.
@@ -256,20 +257,21 @@ func groupRemarks(g mirroring.Groups) (text string) {
 }
 
 func mirrorRemarks(m *mirroring.Mirror) string {
-	text := partitionRemarks(m.Topics)
+	var text strings.Builder
+	text.WriteString(partitionRemarks(m.Topics))
 	for _, t := range m.Topics {
 		if len(t.OverriddenConfigs) > 0 {
-			text += fmt.Sprintf("%s: local configs that do not follow the source: %s\n", t.Name, commaList(t.OverriddenConfigs))
+			fmt.Fprintf(&text, "%s: local configs that do not follow the source: %s\n", t.Name, commaList(t.OverriddenConfigs))
 		}
 	}
 	if m.State != mirroring.Promoted {
-		text += groupRemarks(m.Groups)
+		text.WriteString(groupRemarks(m.Groups))
 	}
-	text += labelled("notice", withoutMirrorName(m.Name, m.Notices)) + labelled("problem", withoutMirrorName(m.Name, m.Problems))
-	if text == "" {
+	text.WriteString(labelled("notice", withoutMirrorName(m.Name, m.Notices)) + labelled("problem", withoutMirrorName(m.Name, m.Problems)))
+	if text.String() == "" {
 		return ""
 	}
-	return "\n" + text
+	return "\n" + text.String()
 }
 
 // partitionRemarks returns the reasons and the missed ranges of partitions. Partitions with the same reason share a line, because

@@ -34,7 +34,7 @@ func TestMirrorShowsUnknownAsUnknown(t *testing.T) {
 	matchesAll(t, Mirror(m), `lag: +unknown$`, `last contact: +unknown$`, `^lost +mirroring +5( +unknown){4}$`, `^slow +mirroring +1 +1 +1m30s +99% +3s$`,
 		`^lost-0, lost-1, lost-2 and 2 more: no leader\S+ forged$`, `deleted 15 records .* offsets 10 to 19`, `taken over .*: a\\x1b\[2J$`)
 	matchesAll(t, MirrorPartitions(m), `^lost-4 +none +mirroring( +unknown){8}$`)
-	matchesAll(t, MirrorPromotion(&admin.MirrorPromotion{Failover: true, Promotion: mirroring.Promotion{Topics: m.Topics}}),
+	matchesAll(t, MirrorPromotion(&admin.MirrorPromotion{Failover: true, Topics: m.Topics}),
 		`^lost-0( +unknown){4}$`, `^slow-0 +9999 +10000 +1 `, `1 record, and an unknown number in 5 partitions$`)
 }
 

@@ -2,6 +2,7 @@ package render
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/support/human"
@@ -15,36 +16,36 @@ func Moves(m *admin.Moves) string {
 		}
 		return human.Bytes(n)
 	}
-	text := ""
+	var text strings.Builder
 	if len(m.Reassignments) > 0 {
-		text += "reassignments:\n" + indent(table("PARTITION,FROM,TO,SIZE,COPIED", m.Reassignments, func(r admin.RunningMove) []any {
+		text.WriteString("reassignments:\n" + indent(table("PARTITION,FROM,TO,SIZE,COPIED", m.Reassignments, func(r admin.RunningMove) []any {
 			return []any{r.Partition, r.From, r.To, size(r.Size), size(leastCopied(r))}
-		}))
+		})))
 		for _, r := range m.Reassignments {
 			for _, a := range r.Adding {
 				if a.Obstacle != "" {
-					text += indent(fmt.Sprintf("%v waits: %s\n", r.Partition, human.Printable(a.Obstacle)))
+					text.WriteString(indent(fmt.Sprintf("%v waits: %s\n", r.Partition, human.Printable(a.Obstacle))))
 				}
 			}
 		}
 	}
 	if len(m.DirMoves) > 0 {
-		text += "moves between log directories:\n" + indent(table("PARTITION,BROKER,FROM,TO,SIZE,COPIED", m.DirMoves, func(d admin.RunningDirMove) []any {
+		text.WriteString("moves between log directories:\n" + indent(table("PARTITION,BROKER,FROM,TO,SIZE,COPIED", m.DirMoves, func(d admin.RunningDirMove) []any {
 			return []any{d.Partition, d.Broker, d.From, d.To, size(d.Size), size(d.Copied)}
-		}))
+		})))
 	}
 	if len(m.Throttles) > 0 {
-		text += "throttles, per second:\n" + indent(table("BROKER,AS LEADER,AS FOLLOWER,LOG DIRS", m.Throttles, func(t admin.Throttle) []any {
+		text.WriteString("throttles, per second:\n" + indent(table("BROKER,AS LEADER,AS FOLLOWER,LOG DIRS", m.Throttles, func(t admin.Throttle) []any {
 			return []any{t.Broker, size(t.Leader), size(t.Follower), size(t.LogDirs)}
-		}))
+		})))
 	}
 	for _, id := range m.Drained {
-		text += fmt.Sprintf("broker %d is drained, and gets no new replicas\n", id)
+		fmt.Fprintf(&text, "broker %d is drained, and gets no new replicas\n", id)
 	}
 	if m.Repair != nil && m.Repair.Enabled {
-		text += repairSummary(m.Repair)
+		text.WriteString(repairSummary(m.Repair))
 	}
-	return text
+	return text.String()
 }
 
 // leastCopied returns the size of the smallest new replica, or Unknown if there is none or one has not reported its size.

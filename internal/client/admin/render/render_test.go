@@ -22,10 +22,9 @@ var (
 		Members:    []admin.GroupMember{{ID: "m1", ClientID: "a\x1bb", Host: "/10.0.0.1", Assigned: map[string][]int32{"u": {2}, "t": {0, 1}}}},
 		Partitions: []*admin.GroupPartition{{Topic: "t", Committed: 3, End: 5, Lag: 2, LagSeconds: admin.Unknown, Member: "m1"}},
 	}
-	denyACL = admin.ACL{Binding: acl.Binding{
-		Pattern: acl.Pattern{Type: acl.Topic, Kind: acl.Prefixed, Name: "it's"}, Principal: "User:a", Host: "*", Operation: acl.Read, Permission: acl.Deny,
-	}}
-	quota = admin.Quota{Entity: map[string]*string{"user": nil, "client-id": new("app")}, QuotaValue: admin.QuotaValue{Key: "producer_byte_rate", Value: 1e7}}
+	denyACL = admin.ACL{
+		Type: acl.Topic, Kind: acl.Prefixed, Name: "it's", Principal: "User:a", Host: "*", Operation: acl.Read, Permission: acl.Deny}
+	quota = admin.Quota{Entity: map[string]*string{"user": nil, "client-id": new("app")}, Key: "producer_byte_rate", Value: 1e7}
 	token = admin.Token{ID: "id", Owner: "User:a", Requester: "User:b", Renewers: []string{}, Issued: noon, Expires: noon, Latest: noon, HMAC: "[hidden]"}
 )
 

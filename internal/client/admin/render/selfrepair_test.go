@@ -16,7 +16,7 @@ func TestRepairStatus(t *testing.T) {
 		Enabled: true, Blocked: []string{"why"}, Cancelled: []selfrepair.Cause{{Reason: selfrepair.NewBroker, Brokers: []int32{4, 5}}},
 		Moves: []selfrepair.Move{{Partition: topic.Partition{Topic: "t"}, From: 3, To: 5, Size: 4 * mib, Copied: mib}},
 		Plan: &selfrepair.Plan{
-			Cause: selfrepair.Cause{Reason: selfrepair.AbsentBroker, Brokers: []int32{3}}, Started: time.Unix(0, 0),
+			Reason: selfrepair.AbsentBroker, Brokers: []int32{3}, Started: time.Unix(0, 0),
 			Done: 1, Total: 2, DoneBytes: 2 * mib, TotalBytes: 6 * mib,
 		},
 	}

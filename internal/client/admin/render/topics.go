@@ -155,17 +155,18 @@ func Topics(list []admin.Topic) string {
 
 // partitionStatus returns the status, followed by the replicas that a reassignment is still copying.
 func partitionStatus(p *admin.Partition) string {
-	text := string(p.Status)
+	var text strings.Builder
+	text.WriteString(string(p.Status))
 	for _, id := range p.Replicas {
 		switch {
 		case !p.Joining(id):
 		case p.IsOffline(id):
-			text += fmt.Sprintf(", move to broker %d waits (offline)", id)
+			fmt.Fprintf(&text, ", move to broker %d waits (offline)", id)
 		default:
-			text += fmt.Sprintf(", moving to broker %d", id)
+			fmt.Fprintf(&text, ", moving to broker %d", id)
 		}
 	}
-	return text
+	return text.String()
 }
 
 func offsetCell(offset int64) any {

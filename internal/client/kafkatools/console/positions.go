@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"context"
+	"maps"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -28,9 +29,7 @@ func (s *session) offsetsAt(ctx context.Context, partitions []tool.Partition, ti
 		}
 	}
 	ends, err := s.client.OffsetsAt(ctx, ended, tool.LatestTimestamp, s.committed)
-	for p, end := range ends {
-		offsets[p] = end
-	}
+	maps.Copy(offsets, ends)
 	return offsets, err
 }
 

@@ -149,8 +149,8 @@ func (o *producerPerfOptions) run(ctx context.Context, env *tool.Env) error {
 	}
 	report := newProducerReport(env, log, o.warmup.Int(0), millisOf(o.interval.Int(5000)))
 	producer := loadgen.Producer{
-		Schedule: loadgen.Schedule{Start: report.all.start, Rate: max(o.throughput.Double(), 0), Records: o.records.Int(0)},
-		Client:   client.Kafka,
+		Start: report.all.start, Rate: max(o.throughput.Double(), 0), Records: o.records.Int(0),
+		Client: client.Kafka,
 		Next: func(_ context.Context, index int64, _ time.Time) *kgo.Record {
 			report.sending(index)
 			return source.record(index)

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"maps"
 	"os"
 	"os/signal"
 	"strconv"
@@ -174,9 +175,7 @@ func (s *session) print(out *bufio.Writer, fetches kgo.Fetches) (err error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for p, position := range reached {
-		s.positions[p] = position
-	}
+	maps.Copy(s.positions, reached)
 	return err
 }
 

@@ -119,11 +119,12 @@ func Mapping(name *string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	text := fmt.Sprintf("%s=%d (%s)\n", metadata.MetadataVersion, version, *name)
+	var text strings.Builder
+	fmt.Fprintf(&text, "%s=%d (%s)\n", metadata.MetadataVersion, version, *name)
 	for _, f := range Features() {
-		text += fmt.Sprintf("%s=%d\n", f.Name, f.Default(version))
+		fmt.Fprintf(&text, "%s=%d\n", f.Name, f.Default(version))
 	}
-	return text, nil
+	return text.String(), nil
 }
 
 // Dependencies returns the output of the command feature-dependencies for one level of a feature.

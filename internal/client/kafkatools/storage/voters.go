@@ -47,7 +47,7 @@ func (n *node) onlyVoter() ([]metalog.VoterInfo, error) {
 	for _, l := range listeners {
 		if l.Name == n.controllerListener() {
 			endpoint := metadata.Endpoint{Name: l.Name, Host: cmp.Or(l.AdvertisedHost, "localhost"), Port: uint16(l.AdvertisedPort)}
-			return []metalog.VoterInfo{{Identity: metalog.Identity{NodeID: n.id, DirectoryID: newID()}, Endpoints: []metadata.Endpoint{endpoint}}}, nil
+			return []metalog.VoterInfo{{NodeID: n.id, DirectoryID: newID(), Endpoints: []metadata.Endpoint{endpoint}}}, nil
 		}
 	}
 	return nil, tool.Throw(tool.RuntimeException, "No controller listeners found.")

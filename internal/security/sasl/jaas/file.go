@@ -22,7 +22,7 @@ func ParseFile(name string, data []byte) (File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	p := fileParser{scanner: scanner{rest: " " + string(text), inFile: true}, name: name, text: " " + string(text), line: 1}
+	p := fileParser{rest: " " + string(text), inFile: true, name: name, text: " " + string(text), line: 1}
 	f := File{}
 	for t := p.next(); t.kind != end; t = p.next() {
 		if t.kind == semicolon {

@@ -386,7 +386,7 @@ func (s *Site) ChangeACLs(add bool, list ...string) {
 	defer client.Close()
 	for _, text := range list {
 		f := strings.Fields(text)
-		b := acl.Binding{Pattern: acl.Pattern{Kind: acl.Literal, Name: f[4]}, Principal: security.Principal("User:" + f[1]), Host: acl.Wildcard}
+		b := acl.Binding{Kind: acl.Literal, Name: f[4], Principal: security.Principal("User:" + f[1]), Host: acl.Wildcard}
 		b.Permission, _ = acl.Parse[acl.Permission](f[0])
 		b.Operation, _ = acl.Parse[acl.Operation](f[2])
 		b.Type, _ = acl.Parse[acl.ResourceType](f[3])

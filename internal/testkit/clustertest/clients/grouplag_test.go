@@ -47,7 +47,7 @@ func TestSummarizeGroups(t *testing.T) {
 			f.equal(len(list), 10)
 			for n, g := range list[:6] {
 				age := int64(time.Since(began).Seconds()) + int64(10-n)*3600
-				f.equal(g.Topics[0], admin.GroupTopic{Topic: "t", GroupTotals: admin.GroupTotals{Partitions: 2, Lag: int64(6 - n), LagSeconds: age, Uncommitted: 1}})
+				f.equal(g.Topics[0], admin.GroupTopic{Topic: "t", Partitions: 2, Lag: int64(6 - n), LagSeconds: age, Uncommitted: 1})
 			}
 			for _, g := range list {
 				one := f.describeGroup(g.Group.Group)

@@ -137,8 +137,8 @@ func TestStallDoesNotMoveTheSchedule(t *testing.T) {
 		}
 		var delays []time.Duration
 		p := loadgen.Producer{
-			Schedule: loadgen.Schedule{Start: time.Now(), Rate: 4, Records: 7},
-			Client:   client,
+			Start: time.Now(), Rate: 4, Records: 7,
+			Client: client,
 			Next: func(_ context.Context, index int64, _ time.Time) *kgo.Record {
 				if index == 1 {
 					time.Sleep(time.Second)

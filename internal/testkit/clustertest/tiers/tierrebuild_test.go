@@ -86,7 +86,7 @@ func plantSegment(c *harness.TestCluster, storage *remote.Storage, topicID uuid.
 func plantBatch(c *harness.TestCluster, storage *remote.Storage, topicID uuid.UUID, batch record.Batch, outcomes ...remote.Outcome) uuid.UUID {
 	offset, now := batch.BaseOffset(), time.Now().UnixMilli()
 	s := remote.Segment{
-		Partition: remote.Partition{Topic: "t", TopicID: topicID}, ID: uuid.New(), Start: offset, End: offset, Size: int64(len(batch)),
+		Topic: "t", TopicID: topicID, ID: uuid.New(), Start: offset, End: offset, Size: int64(len(batch)),
 		MaxTimestamp: now, EventTimestamp: now, Epochs: []checkpoint.EpochEntry{{StartOffset: offset}}, TxnIndexEmpty: true,
 	}
 	_, err := storage.Upload(c.Context(), &s, remote.Files{Log: bytes.NewReader(batch), LeaderEpochs: checkpoint.EncodeEpochs(s.Epochs), Outcomes: outcomes})
@@ -262,7 +262,7 @@ func TestTierRebuildNeedsAlter(t *testing.T) {
 func TestCatalogTopicIsTrimmed(t *testing.T) {
 	withThreeSegments(t, func(c harness.StoreCluster) {
 		c.Stop(3)
-		obsolete := string(catalog.AppendUpdate(nil, &remote.Segment{Partition: remote.Partition{Topic: "gone"}, State: remote.DeleteFinished}))
+		obsolete := string(catalog.AppendUpdate(nil, &remote.Segment{Topic: "gone", State: remote.DeleteFinished}))
 		for range 3 {
 			c.Produce(topic.RemoteLogMetadata, slices.Repeat([]string{obsolete}, 1100)...)
 			time.Sleep(20 * time.Second)

@@ -176,7 +176,7 @@ func (c *largeCluster) expandISRs(id int32) {
 			for _, member := range change.ISR {
 				change.BrokerEpochs = append(change.BrokerEpochs, img.Broker(member).Epoch)
 			}
-			requests[p.Leader] = append(requests[p.Leader], replica.ISRRequest{PartitionID: replica.PartitionID{TopicID: t.ID, Index: int32(n)}, ISRChange: change})
+			requests[p.Leader] = append(requests[p.Leader], replica.ISRRequest{TopicID: t.ID, Index: int32(n), ISRChange: change})
 		}
 	}
 	var sent sync.WaitGroup
