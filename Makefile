@@ -18,8 +18,9 @@ race:
 lint:
 	test -z "$$(gofmt -l .)"
 	go vet ./...
+	go fix -diff ./...
 	$(STATICCHECK) ./...
-	for module in bench conformance tools/*; do (cd $$module && go vet ./... && $(STATICCHECK) ./...) || exit 1; done
+	for module in bench conformance tools/*; do (cd $$module && go vet ./... && go fix -diff ./... && $(STATICCHECK) ./...) || exit 1; done
 	go -C tools/crossvet run . ../.. linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 
 bench: ## hot paths; compare two runs with benchstat
