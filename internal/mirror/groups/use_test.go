@@ -71,7 +71,7 @@ func TestReadOnlySourceKeepsLocalCommits(t *testing.T) {
 		r.checked = map[string]*leaderEpochs{"g": r.epochs}
 		g := &groupState{id: "g", asked: true}
 		g.local.Topics = map[string]group.TopicCopy{"t": {TakenOver: true, Offsets: []group.PartitionOffset{{Offset: 20}}, Committed: []int64{1}}}
-		g.source.Offsets = []source.GroupOffset{{GroupPartition: source.GroupPartition{Topic: "t"}, Offset: 10}}
+		g.source.Offsets = []source.GroupOffset{{Topic: "t", Offset: 10}}
 		r.listChanges(t.Context(), g)
 		r.seen = map[useKey]observation{{"g", "t"}: g.uses[0].now}
 
