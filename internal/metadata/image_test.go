@@ -17,7 +17,6 @@ import (
 
 func id(n byte) uuid.UUID { return uuid.UUID{0: 1, 15: n} }
 
-//go:fix inline
 func newTopic(name string, n byte, partitions int) []Record {
 	records := []Record{&TopicRecord{Name: name, TopicID: id(n)}}
 	for p := range partitions {
