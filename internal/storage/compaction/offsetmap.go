@@ -105,8 +105,8 @@ func (m *offsetMap) resize(n int) {
 			old[i].offset = ^old[i].offset
 		}
 	}
-	for i, o := range slices.Backward(old) {
-		for o.offset < 0 {
+	for i := range slices.Backward(old) {
+		for old[i].offset < 0 { // not a copy of the slot, because a move can put another marked key there
 			m.move(i)
 		}
 	}

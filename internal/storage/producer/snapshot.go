@@ -140,7 +140,6 @@ func isUnusable(err error) bool {
 // therefore forgets its producers when all records are deleted.
 func (s *Snapshots) Load(oldest, end int64) (*State, error) {
 	for _, offset := range slices.Backward(s.Offsets) {
-
 		if offset > end || offset < oldest {
 			continue
 		}
