@@ -137,7 +137,7 @@ func TestCheckerRestart(t *testing.T) {
 		p.End, p.LastStable = 11, 11
 		sabotage(p)
 		c := newChecker(someScope(), someReading())
-		c.checkRestart("kill", someReading(), got, added)
+		c.checkRestart("kill", &Tree{}, someReading(), got, added)
 		if !slices.Equal(c.rules(), want) {
 			t.Errorf("%s: %v, want %v", what, c.list, want)
 		}

@@ -385,7 +385,7 @@ func (s *Fixture) restart(c *checker, what string, tree *Tree, first *Reading, a
 	}
 	got, err := b.read(s.baseline)
 	if err == nil {
-		c.checkRestart(what, first, got, appended)
+		c.checkRestart(what, tree, first, got, appended)
 		err = s.resend(c, b, got)
 	}
 	if err != nil {
@@ -484,7 +484,7 @@ func (c *checker) checkAppends(first *Reading, appended map[topic.Partition]Reco
 }
 
 // checkRestart checks a reading after a restart. It must equal the first reading plus the appended records.
-func (c *checker) checkRestart(what string, first, got *Reading, appended map[topic.Partition]Record) {
+func (c *checker) checkRestart(what string, tree *Tree, first, got *Reading, appended map[topic.Partition]Record) {
 	for _, id := range first.partitions() {
 		want, have := first.Partitions[id], got.Partitions[id]
 		if c.scope.Foreign[id] {
@@ -508,7 +508,7 @@ func (c *checker) checkRestart(what string, first, got *Reading, appended map[to
 			}
 			end = added.Offset + 1
 		}
-		if what == afterKill && c.killHidesEnd(id, first, end) && have.End == end+topic.OffsetMargin {
+		if what == afterKill && c.killHidesEnd(id, first, end, tree) && have.End == end+topic.OffsetMargin {
 			if stable == end {
 				stable = have.End
 			}

@@ -30,14 +30,30 @@ func hidesEnd(f Fault, after *Tree, id topic.Partition) bool {
 
 // killHidesEnd reports whether a kill after the first reading leaves the end of a partition unknown. A log that ends in a
 // loss cannot know how many records have followed that. And while a partition was not recovered, the start marker
-// describes the earlier crash for its whole topic, and for all topics that are not durable.
-func (c *checker) killHidesEnd(id topic.Partition, first *Reading, end int64) bool {
+// describes the earlier crash for the topics that it lists as not durable.
+func (c *checker) killHidesEnd(id topic.Partition, first *Reading, end int64, killed *Tree) bool {
 	for other, reading := range first.Partitions {
-		if c.scope.MaySkip[other] && notServed(reading.Err) {
+		wasNotRecovered := c.scope.MaySkip[other] && notServed(reading.Err)
+		if wasNotRecovered && isListedAsUnsynced(id, killed) {
 			return true
 		}
 	}
 	return c.scope.Lost[id].has(end - 1)
+}
+
+// isListedAsUnsynced reports whether the start marker of a log directory that has a partition lists its topic.
+func isListedAsUnsynced(id topic.Partition, t *Tree) bool {
+	for name := range t.Files {
+		if path.Base(path.Dir(name)) != id.String() {
+			continue
+		}
+		file := t.Files[path.Join(path.Dir(path.Dir(name)), checkpoint.CleanState)]
+		marker, _ := checkpoint.ParseStartMarker(file.Data)
+		if slices.Contains(marker.Unsynced, id.Topic) {
+			return true
+		}
+	}
+	return false
 }
 
 func wasShutDown(dir string, t *Tree) bool {
