@@ -19,7 +19,7 @@ import (
 // After a failed write or an interrupt, every change fails, as if the process had crashed. A broker tolerates a full
 // disk by keeping state in memory, such as the outcome of a transaction. A repair would lose that state when it exits.
 //
-// While onAside is set, the records that recovery would delete or truncate are set aside.
+// While onAside is set, the bytes that recovery would delete, truncate or overwrite are set aside.
 //
 // A guard is not safe for concurrent use.
 type guard struct {
@@ -146,6 +146,11 @@ type guardedFile struct {
 }
 
 func (f guardedFile) WriteAt(b []byte, position int64) (n int, err error) {
+	if had := f.g.protectedSize(f.Name()); had > position {
+		if err := f.setAside(position, min(had-position, int64(len(b)))); err != nil {
+			return 0, err
+		}
+	}
 	err = f.g.change(func() (err error) {
 		n, err = f.File.WriteAt(b, position)
 		return err
@@ -157,16 +162,24 @@ func (f guardedFile) Sync() error { return f.g.change(f.File.Sync) }
 
 func (f guardedFile) Truncate(size int64) error {
 	if had := f.g.protectedSize(f.Name()); had > size {
-		aside, err := f.g.copyAside(f.Name(), size, had-size, positionStem(f.Name(), size))
-		if err != nil {
+		if err := f.setAside(size, had-size); err != nil {
 			return err
 		}
-		if invariant.Enabled() {
-			invariant.Assert(f.g.checkSetAside(aside, had-size))
-		}
-		f.g.onAside(f.Name(), aside, had-size)
 	}
 	return f.g.change(func() error { return f.File.Truncate(size) })
+}
+
+// setAside copies bytes that are about to leave the file.
+func (f guardedFile) setAside(position, size int64) error {
+	aside, err := f.g.copyAside(f.Name(), position, size, positionStem(f.Name(), position))
+	if err != nil {
+		return err
+	}
+	if invariant.Enabled() {
+		invariant.Assert(f.g.checkSetAside(aside, size))
+	}
+	f.g.onAside(f.Name(), aside, size)
+	return nil
 }
 
 func exists(fsys vfs.FS, path string) bool {

@@ -2,7 +2,6 @@ package repair
 
 import (
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"math"
 	"os"
@@ -183,9 +182,6 @@ type epochSuspect struct {
 // fits reports whether the batch can have an epoch between those of its neighbors.
 func (s *epochSuspect) fits(epoch int32) bool { return s.before <= epoch && epoch <= s.after }
 
-// leaderEpochPosition is the position of the leader epoch in a batch. The checksum does not cover that field.
-const leaderEpochPosition = 12
-
 // correctEpochs restores a batch's leader epoch from leader-epoch-checkpoint, if something else contradicts the batch
 // too. Otherwise the file counts as wrong.
 func (j *job) correctEpochs(bases []int64) error {
@@ -209,8 +205,8 @@ func (j *job) correctEpochs(bases []int64) error {
 		if !wrong || !s.fits(s.want) {
 			continue
 		}
-		field := binary.BigEndian.AppendUint32(nil, uint32(s.want))
-		if _, err := j.fs.overwrite(s.path, s.position+leaderEpochPosition, field); err != nil {
+		position, field := record.LeaderEpochField(s.want)
+		if _, err := j.fs.overwrite(s.path, s.position+position, field); err != nil {
 			return err
 		}
 		j.out.step(Correct, s.path, "the batch at offset %d has leader epoch %d instead of %d",

@@ -305,6 +305,11 @@ func (b Batch) SetBaseOffset(offset int64) {
 	binary.BigEndian.PutUint64(b[posOffset:], uint64(offset))
 }
 
+// LeaderEpochField returns where the leader epoch is in a v2 batch, and the bytes that it has for an epoch.
+func LeaderEpochField(epoch int32) (position int64, field []byte) {
+	return posLeaderEpoch, binary.BigEndian.AppendUint32(nil, uint32(epoch))
+}
+
 // SetLeaderEpoch sets the leader epoch, which the CRC does not cover. It does nothing for a v0 or v1 message.
 func (b Batch) SetLeaderEpoch(epoch int32) {
 	if !b.isMessage() {

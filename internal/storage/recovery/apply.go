@@ -130,6 +130,8 @@ func (a *applier) perform(action *Action) (err error) {
 		err = a.splitAtHoles(a.f.holed)
 	case RenameAside:
 		err = a.renameAside(offset)
+	case CorrectEpoch:
+		err = a.segmentAt(offset).CorrectLeaderEpoch(a.f.wrongEpoch.position, a.f.wrongEpoch.stored)
 	case WriteIndexes, TruncateTail:
 		err = a.commit(a.f.segments[a.f.search(offset)])
 	case CreateSegment:

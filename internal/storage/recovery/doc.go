@@ -24,7 +24,7 @@
 //
 // No checksum covers a batch's base offset and leader epoch, and the last batch has no successor that would contradict
 // them. Startup therefore compares them with the previous batch, the checkpoints and the time index, and quarantines a
-// batch that these contradict.
+// batch that these contradict. If only the leader epoch is wrong and there is no other replica, it corrects that field.
 //
 // docs/decisions/0006 has the rules for directories that do not match the metadata.
 //

@@ -11,20 +11,47 @@ import (
 // No checksum covers the base offset and the leader epoch of a batch. For most batches, the next one shows a wrong
 // value. The last one has no successor, and it decides which replica an election prefers. So this file compares it with
 // its predecessor and with the checkpoints. If they contradict it, the scan starts again and treats the batch as
-// corrupt bytes.
+// corrupt bytes, unless only its leader epoch is wrong and no other replica has it.
 
 // minBitFlipGap is the smallest gap before the last batch that counts as a bit flip without help from the time index.
 const minBitFlipGap = 1 << 16
 
-// checkLastBatch asks for another pass if the base offset or the leader epoch of the log's last batch is corrupt.
-func (s *segmentScan) checkLastBatch(b record.Batch, afterCorruption bool) error {
+// checkLastBatch checks the base offset and the leader epoch of the log's last batch. It either asks for another pass,
+// or leaves the batch in memory with the leader epoch that it will have in the file.
+func (s *segmentScan) checkLastBatch(at segment.Located, afterCorruption bool) error {
+	b := at.Batch
 	corrupt, err := s.hasWrongOffset(b, afterCorruption)
 	s.hints.wrongOffset = corrupt
-	if !corrupt && err == nil {
-		corrupt, err = s.hasWrongEpoch(epochAt(b), s.previous)
-	}
 	if corrupt {
 		s.rejectLastBatch(b.BaseOffset())
+	}
+	if corrupt || err != nil {
+		return err
+	}
+	err = s.checkEpoch(epochAt(b, at.Position), s.previous)
+	if s.wrongEpoch != nil {
+		b.SetLeaderEpoch(s.wrongEpoch.stored)
+	}
+	return err
+}
+
+// A wrongEpoch is a last batch that must get the leader epoch which leader-epoch-checkpoint has for it.
+type wrongEpoch struct {
+	batchEpoch
+	stored int32
+}
+
+// checkEpoch decides what becomes of a last batch whose leader epoch is wrong.
+func (s *scanner) checkEpoch(last, previous batchEpoch) error {
+	wrong, err := s.hasWrongEpoch(last, previous)
+	switch {
+	case !wrong:
+	case s.options.Replicated:
+		s.rejectLastBatch(last.base)
+	default:
+		// The checksum confirms the records, and this is their only copy. A quarantine would not last either, because
+		// the batch is no longer the last one after an append.
+		s.wrongEpoch = &wrongEpoch{last, s.storedEpoch(last)}
 	}
 	return err
 }
@@ -84,7 +111,7 @@ func (s *segmentScan) hasWrongOffset(b record.Batch, afterCorruption bool) (bool
 // mayFollowTruncation reports whether a truncation can have left the gap before a batch. A log is truncated only for a
 // new leader epoch, so the batch must be the first of its epoch, and that epoch must not have started before the gap.
 func (s *segmentScan) mayFollowTruncation(b record.Batch) bool {
-	last := epochAt(b)
+	last := epochAt(b, 0)
 	firstOfGap := batchEpoch{base: s.found, end: s.found + 1}
 	continuesPrevious := s.previous.known() && s.previous.epoch == last.epoch
 	startedBeforeGap := s.storedEpoch(firstOfGap) >= last.epoch
@@ -103,14 +130,15 @@ func (s *scanner) isCheckpointed(end int64) bool {
 type batchEpoch struct {
 	epoch     int32
 	base, end int64
+	position  int64 // in its segment
 }
 
 // epochAt returns the zero value for a batch without a leader epoch, such as one of message format v0 or v1.
-func epochAt(b record.Batch) batchEpoch {
+func epochAt(b record.Batch, position int64) batchEpoch {
 	if b.Magic() < 2 || b.LeaderEpoch() == -1 {
 		return batchEpoch{}
 	}
-	return batchEpoch{b.LeaderEpoch(), b.BaseOffset(), b.NextOffset()}
+	return batchEpoch{b.LeaderEpoch(), b.BaseOffset(), b.NextOffset(), position}
 }
 
 func (b batchEpoch) known() bool { return b.end > 0 }
@@ -148,12 +176,12 @@ func (s *scanner) hasWrongEpoch(last, previous batchEpoch) (wrong bool, err erro
 	case last.epoch < 0 || previous.known() && last.epoch < previous.epoch:
 		return true, nil // epochs are not negative, and never decrease
 	case !wasSynced:
-		// The file, and after a power loss the metadata too, may lack a new epoch. Only a durable log can give the batch
-		// up, because an intact one was then not committed.
+		// The file, and after a power loss the metadata too, may lack a new epoch. Only a durable log can blame the
+		// batch, because an intact one was then not committed.
 		return o.Durable && neverExisted, nil
 	}
 	// Neither the batch nor the file has a checksum, so either may be wrong. A replicated batch is fetched again, which
-	// is right in both cases. The only copy is served, unless the metadata shows that its epoch has never existed.
+	// is right in both cases. The only copy is believed, unless the metadata shows that its epoch has never existed.
 	return o.Replicated || neverExisted, nil
 }
 
@@ -176,11 +204,7 @@ func (s *scanner) checkLastEpoch(end int64) error {
 	if err != nil {
 		return err
 	}
-	wrong, err := s.hasWrongEpoch(last, batchEpoch{})
-	if wrong {
-		s.rejectLastBatch(last.base)
-	}
-	return err
+	return s.checkEpoch(last, batchEpoch{})
 }
 
 // epochBefore reads the batch that ends at an offset. It returns the zero value if there is no valid one.
@@ -200,7 +224,7 @@ func (s *scanner) epochBefore(end int64) (batchEpoch, error) {
 		return batchEpoch{}, err
 	}
 	// If no batch has the offset end-1, Translate finds a later one.
-	if b := epochAt(head); b.end == end {
+	if b := epochAt(head, p.Position); b.end == end {
 		return b, nil
 	}
 	return batchEpoch{}, nil

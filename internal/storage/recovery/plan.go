@@ -47,6 +47,7 @@ const (
 	SplitSegment   Kind = "split segment"       // into as many as its offsets need
 	SplitAtHoles   Kind = "split at holes"      // so that a new segment starts after each
 	RenameAside    Kind = "rename to .aside"    // all files of a segment
+	CorrectEpoch   Kind = "correct epoch"       // the leader epoch of the last batch
 	WriteIndexes   Kind = "write indexes"       // those that Scan rebuilt
 	TruncateTail   Kind = "truncate tail"       // and writes the indexes
 	CreateSegment  Kind = "create segment"      // an empty one
@@ -148,6 +149,11 @@ func (p *Plan) planLoad(f *Findings) {
 	x := f.extent()
 	lost := f.lostRanges(x)
 	p.planReports(f, x)
+	if w := f.wrongEpoch; w != nil {
+		p.addLogged(Error, Action{Kind: CorrectEpoch, Offset: w.base},
+			"the last batch has an impossible leader epoch, and gets the one from leader-epoch-checkpoint",
+			fmt.Sprintf("%d instead of %d", w.stored, w.epoch))
+	}
 	// The next recovery recognizes a superseded segment only by its loss, so the segment goes before gregor-losses
 	// drops that. The names of unwritten segments show where a gap ends, so they go after gregor-losses has stored it.
 	p.planEmptySegments(f.superseded, "the segment is empty, and a restored file has its offsets")

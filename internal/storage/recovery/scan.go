@@ -46,6 +46,7 @@ type Findings struct {
 	firstEpoch  int64 // start offset of the first leader epoch, or -1
 	recoverFrom int64 // base offset of the first segment that had to be verified, or -1 after a clean shutdown
 
+	wrongEpoch   *wrongEpoch // nil unless the last batch of an only replica has one
 	snapshots    snapshotFindings
 	producers    *producer.State // at the log end
 	epochs       *epoch.Cache

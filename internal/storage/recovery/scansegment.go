@@ -86,11 +86,11 @@ func (s *segmentScan) visit(at segment.Located) error {
 	// A rejection restarts the scan, so it is made only once.
 	alreadyRejected := s.hints.flippedBase != math.MaxInt64
 	if s.hasLastBatch && endsFile && !alreadyRejected {
-		if err := s.checkLastBatch(b, corruptBytes > 0); err != nil || s.retry {
+		if err := s.checkLastBatch(at, corruptBytes > 0); err != nil || s.retry {
 			return err
 		}
 	}
-	s.previous = epochAt(b)
+	s.previous = epochAt(b, at.Position)
 	s.hasGaps = s.hasGaps || b.BaseOffset() > s.found
 	if corruptBytes > 0 {
 		d := segment.Damage{

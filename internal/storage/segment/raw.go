@@ -3,6 +3,8 @@ package segment
 import (
 	"errors"
 	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
 
 // ReadBytes fills p with the bytes of the .log file at position. The range must end at or before Size. The bytes are
@@ -71,4 +73,18 @@ func (s *Segment) TimeIndexHas(last, timestamp int64) (bool, error) {
 		mayBeTorn := e.offset == 0 // a crash can leave zeros in the second half of an entry
 		return e.timestamp == timestamp && s.base+int64(e.offset) == last && !mayBeTorn
 	}), err
+}
+
+// CorrectLeaderEpoch durably replaces the leader epoch of the v2 batch at a position. No reader may use the segment.
+func (s *Segment) CorrectLeaderEpoch(batchPosition int64, epoch int32) error {
+	f, err := s.log.acquire()
+	if err != nil {
+		return err
+	}
+	defer f.release()
+	position, field := record.LeaderEpochField(epoch)
+	if _, err := f.WriteAt(field, batchPosition+position); err != nil {
+		return err
+	}
+	return f.Sync()
 }

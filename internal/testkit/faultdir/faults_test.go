@@ -108,6 +108,8 @@ func TestFaultCases(t *testing.T) {
 	all := allFixtures(t)
 	for _, run := range []string{
 		"gregor clean: missing data-a/transactions-0",
+		"compaction-4.4.0/before2 killed: flip before2/c-lag-0/00000000000000000663.log 13 3",
+		"compaction-4.4.0/before killed: flip before/c-txn-1/00000000000000000142.log 1219 5",
 		"kafka-0.8.2.2/data clean: flip data/replication-offset-checkpoint 116 1",
 		"kafka-0.8.2.2/data clean: copied data/compact-gzip-0/00000000000000000000.index data/compact-gzip-0/00000000000000000043.index",
 		"kafka-4.4.0-three-nodes/data3 clean: swapped data3/two-1/leader-epoch-checkpoint data3/epochs-lz4-0/leader-epoch-checkpoint",
