@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -198,13 +199,18 @@ func (r *run) reassign(target func(kind string, partition int32) []int32) error 
 			}
 		}
 	}
+	return r.assign(request)
+}
+
+// assign moves all partitions of some topics, and waits until they have their new replicas.
+func (r *run) assign(request kadm.AlterPartitionAssignmentsReq) error {
 	return r.withClient(func(ctx context.Context, client *kgo.Client) error {
 		admin := kadm.NewClient(client)
 		responses, err := admin.AlterPartitionAssignments(ctx, request)
 		if err := errors.Join(err, responses.Error()); err != nil {
 			return err
 		}
-		topics, err := admin.ListTopics(ctx, allTopics...)
+		topics, err := admin.ListTopicsWithInternal(ctx, slices.Collect(maps.Keys(request))...)
 		topics.EachPartition(func(p kadm.PartitionDetail) {
 			if !slices.Equal(p.Replicas, request[p.Topic][p.Partition]) {
 				err = fmt.Errorf("%s-%d has the replicas %v", p.Topic, p.Partition, p.Replicas)

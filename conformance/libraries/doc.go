@@ -40,13 +40,12 @@
 //
 //	event              room is made by         Kafka's event      in which
 //	-----              ---------------         -------------      --------
-//	full-groups        deleting the groups     no-coordinator     __consumer_offsets has too few in-sync replicas
+//	full-groups        deleting the groups     no-coordinator     the only replicas of __consumer_offsets are offline
 //	full-producers     deleting their topic    few-replicas       the clients' topics have too few in-sync replicas
 //	full-connections   closing them            connection-limit   max.connections.per.ip is reached
 //
 // As on Kafka, a rejected group ends the consumers of sarama and kafka-go, and a transaction that times out while it is
-// rejected ends the producers of kafka-python and aiokafka. full-groups fails because each new consumer of franz-go reports
-// the rejected JoinGroup once, which it does not in Kafka's event. It continues, and joins when there is room.
+// rejected ends the producers of kafka-python and aiokafka.
 //
 // # Results
 //

@@ -68,8 +68,8 @@ var events = []event{
 	{name: "full-groups", happen: (*run).fillGroups, onlyGregor: true, control: "no-coordinator", fillsMemory: true},
 	{name: "full-producers", happen: (*run).fillProducers, onlyGregor: true, control: "few-replicas", fillsMemory: true},
 	{name: "full-connections", happen: (*run).fillConnections, onlyGregor: true, control: "connection-limit", fillsMemory: true},
-	{name: "no-coordinator", happen: lackReplicas("__consumer_offsets"), onlyKafka: true, withSpare: true},
-	{name: "few-replicas", happen: lackReplicas(allTopics...), onlyKafka: true, withSpare: true},
+	{name: "no-coordinator", happen: (*run).loseCoordinators, onlyKafka: true, withSpare: true},
+	{name: "few-replicas", happen: (*run).lackReplicas, onlyKafka: true, withSpare: true},
 	{name: "connection-limit", happen: (*run).fillConnections, onlyKafka: true, settings: []string{fewConnections}},
 }
 

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -219,32 +220,48 @@ func (r *run) fillConnections() error {
 	})
 }
 
-// lackReplicas leaves topics with too few in-sync replicas, without stopping a broker that the clients know: it begins to
-// add a replica on the spare broker, and requires all replicas. The coordinators of such a topic are not available.
-func lackReplicas(names ...string) func(*run) error {
-	return func(r *run) error {
-		var add, cancel kadm.AlterPartitionAssignmentsReq
-		err := r.withClient(func(ctx context.Context, client *kgo.Client) error {
-			admin := kadm.NewClient(client)
-			topics, err := admin.ListTopicsWithInternal(ctx, names...)
-			if err != nil {
-				return err
-			}
-			topics.EachPartition(func(p kadm.PartitionDetail) {
-				cancel.CancelAssign(p.Topic, p.Partition)
-				if !slices.Contains(p.Replicas, spareID) { // an earlier attempt may have added it
-					add.Assign(p.Topic, p.Partition, append(p.Replicas, spareID))
-				}
-			})
-			responses, err := admin.AlterPartitionAssignments(ctx, add)
-			return errors.Join(err, responses.Error(), alterTopics(ctx, client, "min.insync.replicas", "4", names))
-		})
+// loseCoordinators leaves the groups without a coordinator, and stops no broker that the clients know: the only replicas of
+// __consumer_offsets are on the spare broker. With too few in-sync replicas, Kafka would still accept a JoinGroup.
+func (r *run) loseCoordinators() error {
+	spare := r.nodes[spareID-1]
+	if err := spare.Start(); err != nil {
+		return err
+	}
+	var toSpare kadm.AlterPartitionAssignmentsReq
+	for p := range int32(offsetsPartitions) {
+		toSpare.Assign("__consumer_offsets", p, []int32{spareID})
+	}
+	if err := r.assign(toSpare); err != nil {
+		return err
+	}
+	spare.Stop(syscall.SIGTERM)
+	return errors.Join(r.startWhileRejected(), spare.Start())
+}
+
+// lackReplicas leaves the clients' topics with too few in-sync replicas, without stopping a broker that the clients know: it
+// begins to add a replica on the spare broker, and requires all replicas.
+func (r *run) lackReplicas() error {
+	var add, cancel kadm.AlterPartitionAssignmentsReq
+	err := r.withClient(func(ctx context.Context, client *kgo.Client) error {
+		admin := kadm.NewClient(client)
+		topics, err := admin.ListTopics(ctx, allTopics...)
 		if err != nil {
 			return err
 		}
-		return errors.Join(r.startWhileRejected(), r.withClient(func(ctx context.Context, client *kgo.Client) error {
-			_, err := kadm.NewClient(client).AlterPartitionAssignments(ctx, cancel) // resume verifies the replicas
-			return errors.Join(err, alterTopics(ctx, client, "min.insync.replicas", "2", names))
-		}))
+		topics.EachPartition(func(p kadm.PartitionDetail) {
+			cancel.CancelAssign(p.Topic, p.Partition)
+			if !slices.Contains(p.Replicas, spareID) { // an earlier attempt may have added it
+				add.Assign(p.Topic, p.Partition, append(p.Replicas, spareID))
+			}
+		})
+		responses, err := admin.AlterPartitionAssignments(ctx, add)
+		return errors.Join(err, responses.Error(), alterTopics(ctx, client, "min.insync.replicas", "4", allTopics))
+	})
+	if err != nil {
+		return err
 	}
+	return errors.Join(r.startWhileRejected(), r.withClient(func(ctx context.Context, client *kgo.Client) error {
+		_, err := kadm.NewClient(client).AlterPartitionAssignments(ctx, cancel) // resume verifies the replicas
+		return errors.Join(err, alterTopics(ctx, client, "min.insync.replicas", "2", allTopics))
+	}))
 }
