@@ -8,7 +8,8 @@ SITES=$WORK/standby
 PURGED=counter-counts-repartition
 SITE_KEYS=(group.{,streams.}initial.rebalance.delay.ms=0 group.{share,streams}.{assignment.interval.ms=0,{min.,}heartbeat.interval.ms=500}
   offsets.topic.num.partitions=2 {transaction.state.log,share.coordinator.state.topic}.{num.partitions=2,replication.factor=1,min.isr=1}
-  log.cleaner.backoff.ms=1000 log.cleaner.dedupe.buffer.size=4000000 auto.create.topics.enable=false)
+  log.cleaner.backoff.ms=1000 log.cleaner.dedupe.buffer.size=4000000 auto.create.topics.enable=false
+  log.retention.hours=168) # docs/migration.md asks for it before gregor starts on Kafka's directory
 
 on_primary() { "$GREGOR" "$@" -b "$PRIMARY"; }
 on_standby() { "$GREGOR" "$@" -b "$STANDBY"; }
