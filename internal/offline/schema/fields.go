@@ -17,6 +17,9 @@ var (
 	errNull  = errors.New("null in a field that is not nullable")
 )
 
+// firstOwnTag is where the tags of gregor's own fields start; see package extension.
+const firstOwnTag = 10_000
+
 // scalars maps each type to a function that reads a value and appends its JSON form.
 var scalars = map[string]func(dst []byte, r *reader, null bool) []byte{
 	"bool":   func(dst []byte, r *reader, _ bool) []byte { return text.AppendBool(dst, r.int(1) != 0) },
@@ -171,7 +174,7 @@ func (s *structure) readTags(r *reader, version int16, values [][]byte) {
 		}
 		part := &reader{b: r.take(int(size)), flexible: true}
 		for i, f := range s.Fields {
-			if f.Tag == int(tag) {
+			if f.Tag == int(tag) && f.Tag < firstOwnTag { // Kafka does not know gregor's fields, and prints none
 				values[i] = (*field)(f).appendJSON(nil, part, version)
 			}
 		}
