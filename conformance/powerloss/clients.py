@@ -37,7 +37,8 @@ class Client:
         os.write(1, f"{event} {self.name} {' '.join(map(str, details))}\n".encode())
 
     def emit_record(self, event: str, message: Any) -> None:
-        self.emit(event, message.topic(), message.partition(), message.offset(), message.value().decode())
+        offset = -1 if message.offset() is None else message.offset()  # a retried batch may get no offset
+        self.emit(event, message.topic(), message.partition(), offset, message.value().decode())
 
     def warn(self, error: object) -> None:
         sys.stderr.write(f"{time.strftime('%X')} {self.name}: {error}\n")

@@ -5,6 +5,7 @@ package main
 import (
 	"fmt"
 	"strconv"
+	"slices"
 	"strings"
 	"sync"
 )
@@ -161,9 +162,10 @@ func (h *history) add(line string) {
 	var event, name string
 	var r record
 	var offset int64
-	fmt.Sscan(line, &event, &name, &r.partition.topic, &r.partition.index, &offset, &r.value)
+	_, err := fmt.Sscan(line, &event, &name, &r.partition.topic, &r.partition.index, &offset, &r.value)
 	c := h.clients[name]
-	if c == nil {
+	namesRecord := slices.Contains([]string{"acked", "read", "withheld"}, event)
+	if c == nil || namesRecord && err != nil {
 		panic("BUG: a client has printed an unknown event: " + line)
 	}
 	if happened := h.awaited[event]; happened != nil {
