@@ -218,7 +218,10 @@ func (both sides) cell(key kmsg.Key, version int16, variant int, exists bool) st
 
 // intended returns the outline that gregor must have where Kafka has the given one (docs/compatibility.md).
 func intended(key kmsg.Key, outline string) string {
+	heartbeats := []kmsg.Key{kmsg.ConsumerGroupHeartbeat, kmsg.ShareGroupHeartbeat, kmsg.StreamsGroupHeartbeat}
 	switch {
+	case slices.Contains(heartbeats, key) && outline == "ErrorCode=69": // a member of a group that is gone must join again
+		return "ErrorCode=25"
 	case (key == kmsg.ShareFetch || key == kmsg.ShareAcknowledge) && outline == "ErrorCode=-1": // Kafka's authorizer fails on an unknown topic ID
 		return "Topics[id Partitions[ErrorCode=100]]"
 	case key == kmsg.AlterShareGroupOffsets: // Kafka reveals the ID of a topic that it denies
