@@ -400,9 +400,15 @@ func TestParseHello(t *testing.T) {
 func FuzzParseHello(f *testing.F) {
 	f.Add(Hello{ClusterID: "abc"}.appendTo(nil))
 	f.Add([]byte{0xff, 0xff})
+	f.Add(append([]byte{0, 0}, bytes.Repeat([]byte{1}, helloTail)...))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		h, err := ParseHello(body)
-		if err == nil && !bytes.Equal(h.appendTo(nil), body) {
+		if err != nil {
+			return
+		}
+		want := slices.Clone(body)
+		clear(want[len(want)-helloPadding:])
+		if !bytes.Equal(h.appendTo(nil), want) {
 			t.Errorf("%x is read as %+v", body, h)
 		}
 	})
