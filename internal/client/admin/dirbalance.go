@@ -44,6 +44,11 @@ type dirShare struct {
 
 func (d *dirShare) loadWith(weight int64) float64 { return float64(d.weight+weight) / d.capacity }
 
+// hasRoom reports whether the directory can take a replica without becoming too full.
+func (d *dirShare) hasRoom(size int64) bool {
+	return d.Total <= 0 || d.Free-size >= d.Total*(100-rebalanceFillMax)/100
+}
+
 func weightOf(r Replica) int64 { return r.Size + replicaWeight }
 
 func planDirRebalance(l dirListing, broker int32) (*DirMovePlan, error) {
@@ -69,6 +74,12 @@ func planDirRebalance(l dirListing, broker int32) (*DirMovePlan, error) {
 			d.Free -= max(0, r.Size-m.Copied)
 		} else {
 			d.movable = append(d.movable, r)
+		}
+	}
+	for _, d := range dirs {
+		if !d.hasRoom(0) {
+			warning := fmt.Sprintf("%s gets no replicas, because its disk is more than %d%% full", d.Path, rebalanceFillMax)
+			plan.Warnings = append(plan.Warnings, warning)
 		}
 	}
 	for m, found := nextDirMove(dirs); found; m, found = nextDirMove(dirs) {
@@ -119,8 +130,7 @@ func bestToMove(from, to *dirShare) int {
 	}
 	bestGap *= 1 - dirImbalanceMax // a move that only swaps the roles of the two would be undone by the next plan
 	for i, r := range from.movable {
-		fits := to.Total <= 0 || to.Free-r.Size >= to.Total*(100-rebalanceFillMax)/100
-		if gap := math.Abs(from.loadWith(-weightOf(r)) - to.loadWith(weightOf(r))); fits && gap < bestGap {
+		if gap := math.Abs(from.loadWith(-weightOf(r)) - to.loadWith(weightOf(r))); to.hasRoom(r.Size) && gap < bestGap {
 			best, bestGap = i, gap
 		}
 	}

@@ -48,3 +48,14 @@ func TestPlanDirRebalance(t *testing.T) {
 	f("a disk that others have filled", []LogDir{disk("a", 100, 88), disk("b", 100, 1)}, twelve, "map[a:12]")
 	f("a cordoned disk", []LogDir{disk("a", 100, 88), {Path: "b", Online: true, Cordoned: true}, disk("c", 100, 100)}, twelve, "map[a:6 c:6]")
 }
+
+func TestDirRebalanceNamesDisksWithoutRoom(t *testing.T) {
+	plan, err := planDirRebalance(dirListing{
+		dirs:     []LogDir{{Path: "a", Online: true, Total: 1000, Free: 150}, {Path: "b", Online: true, Total: 1000, Free: 149}},
+		replicas: []Replica{{Path: "a"}, {Partition: topic.Partition{Partition: 1}, Path: "a"}},
+	}, 1)
+	want := []string{"b gets no replicas, because its disk is more than 85% full"}
+	if err != nil || len(plan.Moves) > 0 || !slices.Equal(plan.Warnings, want) {
+		t.Errorf("got %+v, %v", plan, err)
+	}
+}

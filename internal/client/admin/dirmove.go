@@ -39,6 +39,7 @@ type DirMovePlan struct {
 	Moves  []DirMove `json:"moves"` // sorted by partition
 
 	Throttles []ThrottleChange `json:"throttles,omitempty"` // set by PlanDirThrottle
+	Warnings  []string         `json:"warnings,omitempty"`
 }
 
 // PlanDirMoves plans to move replicas between the log directories of one broker (KIP-113).

@@ -37,7 +37,7 @@ func Replicas(list []admin.Replica) string {
 // DirMovePlan returns a table of the moves, followed by their totals.
 func DirMovePlan(plan *admin.DirMovePlan) string {
 	if len(plan.Moves) == 0 {
-		return "nothing to move\n"
+		return warnings(plan.Warnings) + "nothing to move\n"
 	}
 	var size int64
 	for _, m := range plan.Moves {
@@ -45,7 +45,7 @@ func DirMovePlan(plan *admin.DirMovePlan) string {
 			size += m.Size
 		}
 	}
-	return indent(table("PARTITION,FROM,TO,SIZE", plan.Moves, func(m admin.DirMove) []any { return []any{m.Partition, m.From, m.To, sizeCell(m.Size)} })) +
+	return warnings(plan.Warnings) + indent(table("PARTITION,FROM,TO,SIZE", plan.Moves, func(m admin.DirMove) []any { return []any{m.Partition, m.From, m.To, sizeCell(m.Size)} })) +
 		fmt.Sprintf("%s on broker %d, %s to copy\n", subject(len(plan.Moves), "replica", "moves", "move"), plan.Broker, human.Bytes(size)) + throttles(plan.Throttles)
 }
 
