@@ -172,12 +172,15 @@ procedure_only_replica_lost() {
 }
 
 # The survivor has every record, because the load is stopped and all replicas are in sync.
+# admit NODE gives a controller its vote back if the recovery has not surveyed it.
+admit() { await 20 has_nodes 3 3 || { configure "$1" gregor.await.recovery=false && restart "$1" && repeated already cluster add-voter "$1"; }; }
+
 procedure_lost_quorum() {
   local id
   kill -STOP "$TRIO_LOAD" && sleep 1 && trio_healthy && trio_kill 2 3 && rm -r "$TRIO/state/2" "$TRIO/state/3" || return 1
   for id in 2 3; do configure "$id" gregor.await.recovery=true; done
   trio_start "$GREGOR" 2 3 && sleep 3 && CONTROLLER=1 interrupted 2 0.1 cluster recover --execute &&
-    repeated 'the quorum works' cluster recover --execute && kill -CONT "$TRIO_LOAD"
+    repeated 'the quorum works' cluster recover --execute && admit 2 && kill -CONT "$TRIO_LOAD"
 }
 
 has_records() { [ "$(operator consume "$1" --from beginning --to-end | wc -l)" = 1200 ]; }
@@ -229,7 +232,7 @@ procedure_restored_metadata() {
     trio_stop 1 2 3 || return 1
   for id in 1 2 3; do rm -r "$TRIO/state/$id/__cluster_metadata-0" && mv "$TRIO/snapshot-$id" "$TRIO/state/$id/__cluster_metadata-0" || return 1; done
   trio_start "$GREGOR" 1 2 3 && await 60 reports metadata-went-back && interrupted 3 0.1 cluster recover --execute &&
-    repeated 'the quorum works' cluster recover --execute && await 60 eval 'operator holds accept --all --execute; operator cluster health'
+    repeated 'the quorum works' cluster recover --execute && await 60 eval 'operator holds accept --all --execute; operator cluster health' && admit 3
 }
 
 begin_procedure() { # PROCEDURE

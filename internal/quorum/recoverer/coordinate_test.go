@@ -54,6 +54,7 @@ func TestRecover(t *testing.T) {
 	}
 	f("plan only", "{}", "source=4 ", []*node{controller(1, older), broker(4, newer)})
 	f("rejected", execute, "the quorum works", []*node{controller(1, older).leads()})
+	f("a controller has missed a recovery", execute, "node 2 has no metadata", []*node{controller(1, older).leads(), controller(2, emptyLog)})
 	f("no controller", execute, "no controller has responded", []*node{broker(4, older), broker(5, newer)})
 	f("lost quorum", execute, "source=4 ", []*node{broker(5, older), controller(1, emptyLog), broker(4, newer)}, "restart 1")
 	f("restored quorum", execute, "source=4 ", restored(func(*network) {}), paused, "restart 4", "restart 1")

@@ -115,6 +115,15 @@ func (s *survey) branches() []recoveryplan.Branch {
 // hasNewerData reports whether a broker's logs or log directories show that the metadata has gone back.
 func (r *Report) hasNewerData() bool { return r.StoppedReplicas > 0 || r.SawNewerMetadata }
 
+// adviceForEmpty says how a controller that has missed a recovery stops waiting for one. It is "" if none may be waiting.
+func (s *survey) adviceForEmpty() string {
+	empty := s.find(func(r *Report) bool { return r.Controller && r.EndOffset == 0 })
+	if empty == nil {
+		return ""
+	}
+	return fmt.Sprintf("; node %d has no metadata: if it waits for a recovery, restart it without gregor.await.recovery", empty.ID)
+}
+
 // checkNeeded returns why there must be no recovery, or nil.
 func (s *survey) checkNeeded(branches int) error {
 	leader := s.leader()
@@ -135,8 +144,8 @@ func (s *survey) checkNeeded(branches int) error {
 			follower.ID, follower.Leader)
 	case leader != nil && stopped == nil && branches <= 1:
 		// A working quorum is replaced only if some node shows that its metadata has gone back.
-		return fmt.Errorf("the quorum works: node %d is the leader, and no responding node or replica has seen newer metadata",
-			leader.ID)
+		return fmt.Errorf("the quorum works: node %d is the leader, and no responding node or replica has seen newer metadata%s",
+			leader.ID, s.adviceForEmpty())
 	case branches == 0:
 		return errors.New("no responding node has metadata; start the surviving nodes, and give the address of one of them")
 	case !s.hasController():
