@@ -105,12 +105,22 @@ func (r *run) restoreSite(ctx context.Context) error {
 	if err := r.main.restorePower(ctx); err != nil {
 		return err
 	}
-	kept, err := r.main.storedEnds()
+	inSegments, err := r.readEnds(r.main.nodes...)
 	if err != nil {
 		return err
 	}
 	if err := inTurn(ctx, r.main.startInAnyOrder, r.main.awaitHealth, r.main.checkOffsets); err != nil {
 		return err
+	}
+	// The last records may have been only in the journals, which the startup has written to the segments.
+	kept, err := r.main.storedEnds()
+	if err != nil {
+		return err
+	}
+	for p, end := range inSegments {
+		if kept[p].seq < end.seq {
+			return failf("the startup has removed the records %d to %d of %v", kept[p].seq, end.seq-1, p)
+		}
 	}
 	r.ledger.interrupt(kept)
 	return inTurn(ctx,
