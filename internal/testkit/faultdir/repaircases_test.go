@@ -14,6 +14,7 @@ func TestRepairCases(t *testing.T) {
 	all := allFixtures(t)
 	for _, run := range []string{
 		"compaction-4.4.0/before clean: empty before/c-headers-0/00000000000000000240.log",
+		"compaction-4.4.0/before2 killed: flip before2/c-lag-0/00000000000000000663.log 13 3",
 		"compaction-4.4.0/after clean: truncated after/c-txn-open-0/00000000000000000000.log 0",
 		"compaction-4.4.0/after killed: missing after/c-lz4-0/00000000000000000000.log quietly",
 		"compaction-4.4.0/after3 killed: swapped after3/c-1s-0/00000000000000000000.log after3/c-1s-0/00000000000000000601.log",
