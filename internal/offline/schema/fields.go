@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sync"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata/fieldtable"
 	"github.com/gregor-kafka/gregor/internal/offline/text"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
@@ -17,8 +19,16 @@ var (
 	errNull  = errors.New("null in a field that is not nullable")
 )
 
-// firstOwnTag is where the tags of gregor's own fields start; see package extension.
-const firstOwnTag = 10_000
+// ownTags returns the tags of the fields that gregor adds. Kafka's tools do not know them, and print none.
+var ownTags = sync.OnceValue(func() map[int]bool {
+	tags := map[int]bool{}
+	for _, e := range extension.All() {
+		if e.Kind == extension.StoredTag {
+			tags[e.Number] = true
+		}
+	}
+	return tags
+})
 
 // scalars maps each type to a function that reads a value and appends its JSON form.
 var scalars = map[string]func(dst []byte, r *reader, null bool) []byte{
@@ -174,7 +184,7 @@ func (s *structure) readTags(r *reader, version int16, values [][]byte) {
 		}
 		part := &reader{b: r.take(int(size)), flexible: true}
 		for i, f := range s.Fields {
-			if f.Tag == int(tag) && f.Tag < firstOwnTag { // Kafka does not know gregor's fields, and prints none
+			if f.Tag == int(tag) && !ownTags()[f.Tag] {
 				values[i] = (*field)(f).appendJSON(nil, part, version)
 			}
 		}
