@@ -170,7 +170,7 @@ func TestMoveTruncated(t *testing.T) {
 	if err := m.Move(orders0, "/b"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := copyLog(t.Context(), l, m.Future(orders0), 1<<20, m.mover.copyStepper(orders0)); err != nil {
+	if _, _, err := copyLog(t.Context(), l, m.Future(orders0), 1<<20, m.mover.copyStepper(orders0)); err != nil {
 		t.Fatal(err)
 	}
 	if err := m.TruncateTo(orders0, 4); err != nil {
@@ -195,7 +195,7 @@ func TestMoveFallsBehind(t *testing.T) {
 	if err := m.Move(orders0, "/b"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := copyLog(t.Context(), l, m.Future(orders0), 1<<20, m.mover.copyStepper(orders0)); err != nil {
+	if _, _, err := copyLog(t.Context(), l, m.Future(orders0), 1<<20, m.mover.copyStepper(orders0)); err != nil {
 		t.Fatal(err)
 	}
 	mustAppend(t, l, 20)
@@ -340,6 +340,71 @@ func afterCrash(t *testing.T, crashed *vfs.Mem, at vfs.Op) {
 	}
 	if got := m.Log(orders0).Offsets().End; got != 16 {
 		t.Errorf("crash at %v %s: ends at %d, want 16", at.Kind, at.Name, got)
+	}
+	mustClose(t, m)
+}
+
+// The copy's disk may write its pages before that of the live log does.
+func TestPowerLossDoesNotLeaveRecordsOnlyInCopy(t *testing.T) {
+	for seed := range uint64(20) {
+		fsys := vfs.NewMem()
+		m := mustLoad(t, testConfig(fsys, "/a", "/b"))
+		l := mustCreate(t, m, orders0)
+		must(t, m.Move(orders0, "/b"))
+		for range 5 {
+			mustAppend(t, l, 3)
+		}
+		_, _, err := m.mover.catchUp(t.Context(), l, m.Future(orders0))
+		must(t, err)
+		must(t, m.Future(orders0).Flush())
+		crashed := fsys.CrashClone(rand.New(rand.NewPCG(seed, 0)))
+		mustClose(t, m)
+
+		m = mustLoad(t, testConfig(crashed, "/a", "/b"))
+		finishMove(t, m, orders0)
+		if aside := m.SetAsideEntries(); len(aside) > 0 {
+			t.Fatalf("seed %d: set aside: %+v", seed, aside)
+		}
+		if got := m.Log(orders0).Offsets().End; got != 15 {
+			t.Errorf("seed %d: ends at %d, want 15", seed, got)
+		}
+		mustClose(t, m)
+	}
+}
+
+func TestUnsyncedLogLeavesFullDisk(t *testing.T) {
+	fsys := vfs.NewMem()
+	m := mustLoad(t, testConfig(fsys, "/a", "/b"))
+	mustAppend(t, mustCreate(t, m, orders0), 10)
+	fsys.SetHook(func(op vfs.Op) error {
+		needsSpace := op.Kind == vfs.OpCreate || op.Kind == vfs.OpWrite
+		if needsSpace && strings.HasPrefix(op.Name, "/a/") {
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+	mustMove(t, m, orders0, "/b")
+	fsys.SetHook(nil)
+	if got := m.Log(orders0).Offsets().End; got != 10 {
+		t.Errorf("ends at %d, want 10", got)
+	}
+	mustClose(t, m)
+}
+
+func TestMoveCompletesAlthoughRecordsArriveDuringEachStep(t *testing.T) {
+	c := testConfig(vfs.NewMem(), "/a", "/b")
+	var l *commitlog.Log
+	c.ReplaceLog = func(_ topic.Partition, open func() (*commitlog.Log, error)) error {
+		mustAppend(t, l, 1) // the last append before they are blocked
+		_, err := open()
+		return err
+	}
+	m := mustLoad(t, c)
+	l = mustCreate(t, m, orders0)
+	mustAppend(t, l, 100)
+	mustMove(t, m, orders0, "/b")
+	if got := m.Log(orders0).Offsets().End; got != 101 {
+		t.Errorf("ends at %d, want 101", got)
 	}
 	mustClose(t, m)
 }

@@ -220,7 +220,7 @@ func (v *mover) advance(
 	}
 	more, caughtUp, err := v.catchUp(ctx, live, future) // records have arrived during the checks
 	if caughtUp {
-		err = v.complete(future)
+		err = v.complete(ctx, live, future)
 	}
 	return copied || more, err
 }
@@ -230,24 +230,31 @@ func (v *mover) catchUp(ctx context.Context, live, future *commitlog.Log) (progr
 	if invariant.Enabled() {
 		invariant.Assert(v.checkCompared(future))
 	}
-	copied, err := copyLog(ctx, live, future, roundBytes, v.copyStepper(live.Partition()))
-	caughtUp = err == nil && future.Offsets().End == live.Offsets().End
+	copied, caughtUp, err := copyLog(ctx, live, future, roundBytes, v.copyStepper(live.Partition()))
 	return copied > 0, caughtUp, err
 }
 
-// complete promotes the copy while the owner of the partition blocks appends.
-func (v *mover) complete(future *commitlog.Log) error {
+// complete copies the last records and promotes the copy, while the owner of the partition blocks appends. A busy log
+// would otherwise grow during each step, and its move would never end.
+func (v *mover) complete(ctx context.Context, live, future *commitlog.Log) error {
 	p := future.Partition()
 	var l *commitlog.Log
-	err := v.replaceLog(p, func() (*commitlog.Log, error) {
-		var err error
-		l, err = v.promote(p, future)
+	copied := 0
+	err := v.replaceLog(p, func() (_ *commitlog.Log, err error) {
+		if future.Offsets().End != live.Offsets().End {
+			unlock := v.steps.lock(p)
+			copied, _, err = copySome(live, future, nil)
+			unlock()
+		}
+		if err == nil {
+			l, err = v.promote(p, future)
+		}
 		return l, err
 	})
 	if err == nil && l != nil {
 		v.moved(p, l)
 	}
-	return err
+	return errors.Join(err, v.pace.Use(ctx, copied))
 }
 
 // A stepper runs one step of a copy, and then throttles by the number of bytes that the step returned.
@@ -263,29 +270,39 @@ func (v *mover) copyStepper(p topic.Partition) stepper {
 	}
 }
 
-// copyLog replicates the log from into the log to, like a follower: it aligns the start and end offsets and copies
-// records until it has caught up or has copied at least limit bytes.
-func copyLog(ctx context.Context, from, to *commitlog.Log, limit int, step stepper) (copied int, err error) {
+// copyLog replicates the log from into the log to, until it has caught up or has copied at least limit bytes. The copy
+// has caught up if one step has taken all records that the live log had when the step began.
+func copyLog(
+	ctx context.Context,
+	from, to *commitlog.Log,
+	limit int,
+	step stepper,
+) (copied int, caughtUp bool, err error) {
 	buf := make([]byte, 0, readBytes)
 	for copied < limit && ctx.Err() == nil {
 		n, err := step(ctx, func() (n int, err error) {
-			if err := align(from, to); err != nil {
-				return 0, err
-			}
+			end := from.Offsets().End
 			n, buf, err = copySome(from, to, buf)
+			caughtUp = to.Offsets().End >= end
 			return n, err
 		})
-		if n == 0 || err != nil {
-			return copied, err
+		if err != nil {
+			return copied, false, err
 		}
 		copied += n
+		if caughtUp || n == 0 {
+			break
+		}
 	}
-	return copied, nil
+	return copied, caughtUp, nil
 }
 
-// copySome appends the data that follows the end of the copy: up to readBytes, one larger batch, or a quarantined
-// range. It returns the number of bytes, and buf, which it may have grown.
+// copySome aligns the copy like a follower, and appends the data that follows its end: up to readBytes, one larger
+// batch, or a quarantined range. It returns the number of bytes, and buf, which it may have grown.
 func copySome(from, to *commitlog.Log, buf []byte) (int, []byte, error) {
+	if err := align(from, to); err != nil {
+		return 0, buf, err
+	}
 	offset := to.Offsets().End
 	limit := min(readBytes, to.Config().SegmentBytes) // an append is not split between segments
 	r, err := from.Read(offset, limit, commitlog.ReadLogEnd, segment.WholeFirst)
@@ -296,7 +313,11 @@ func copySome(from, to *commitlog.Log, buf []byte) (int, []byte, error) {
 			buf = make([]byte, size)
 		}
 		buf = buf[:size]
-		if _, err = r.Slice.ReadAt(buf, 0); err == nil {
+		_, err = r.Slice.ReadAt(buf, 0)
+		if err == nil {
+			err = syncOriginals(from, buf)
+		}
+		if err == nil {
 			err = appendCopied(to, buf)
 		}
 	}
@@ -308,6 +329,22 @@ func copySome(from, to *commitlog.Log, buf []byte) (int, []byte, error) {
 		size = 0
 	}
 	return size, buf, err
+}
+
+// syncOriginals makes batches durable in the live log before they are copied. The two logs are on different disks, so a
+// power loss could otherwise leave records only in the copy, and an operator would have to decide about them.
+func syncOriginals(live *commitlog.Log, set []byte) error {
+	var end int64
+	for b, err := range record.Batches(set) {
+		if err != nil {
+			break // the copy takes no batch after this one either
+		}
+		end = b.LastOffset() + 1
+	}
+	if !live.IsSynced(end) {
+		_ = live.FlushTo(end) // an error that does not fail the log must not keep it on a full disk
+	}
+	return live.Failed()
 }
 
 // appendCopied appends batches of the live log to its copy.
