@@ -124,9 +124,8 @@ func (s *sweep) run(ctx context.Context) {
 		rng := rand.New(rand.NewPCG(s.seed, uint64(s.sent)))
 		name, frames := "the heaviest requests together", s.heaviest(rng)
 		if frames == nil {
-			var req kmsg.Request
-			name, req = s.request(rng, s.apis[s.sent%len(s.apis)])
-			frames = [][]byte{frameOf(req)}
+			frames = make([][]byte, 1)
+			name, frames[0] = s.request(rng, s.apis[s.sent%len(s.apis)])
 		}
 		ofAll := pickBehavior(rng, 40)
 		if s.verbose {
@@ -149,7 +148,7 @@ func (s *sweep) heaviest(rng *rand.Rand) [][]byte {
 		return nil
 	}
 	build := func(key kmsg.Key, version int16, many, long string, size int) []byte {
-		return frameOf(oversized.Shape{Key: int16(key), Version: version, Fill: oversized.Distinct, Many: many, Long: long}.Build(s.target, size, size))
+		return oversized.Shape{Key: int16(key), Version: version, Fill: oversized.Distinct, Many: many, Long: long}.Frame(formatter, s.target, size, size)
 	}
 	return [][]byte{
 		build(kmsg.Produce, 9, "", ".Topics.Partitions.Records", 99<<20),
@@ -162,16 +161,16 @@ func (s *sweep) heaviest(rng *rand.Rand) [][]byte {
 	}
 }
 
-func frameOf(req kmsg.Request) []byte {
-	return kmsg.NewRequestFormatter(kmsg.FormatterClientID("sweep")).AppendRequest(nil, req, 1)
-}
+var formatter = kmsg.NewRequestFormatter(kmsg.FormatterClientID("sweep"))
+
+func frameOf(req kmsg.Request) []byte { return formatter.AppendRequest(nil, req, 1) }
 
 // request builds an oversized request for an API. One request in sixteen, and every other Produce request, uses highly
 // compressed batches instead.
-func (s *sweep) request(rng *rand.Rand, api kmsg.ApiVersionsResponseApiKey) (name string, req kmsg.Request) {
+func (s *sweep) request(rng *rand.Rand, api kmsg.ApiVersionsResponseApiKey) (name string, frame []byte) {
 	if s.only == "" && rng.IntN(16) == 0 || api.ApiKey == int16(kmsg.Produce) && rng.IntN(2) == 0 {
-		req = compressedRequest(rng, s.target.Topic, s.batches())
-		return kmsg.NameForKey(req.Key()) + " of compressed batches", req
+		req := compressedRequest(rng, s.target.Topic, s.batches())
+		return kmsg.NameForKey(req.Key()) + " of compressed batches", frameOf(req)
 	}
 	version := api.MaxVersion
 	if rng.IntN(2) == 0 {
@@ -183,7 +182,7 @@ func (s *sweep) request(rng *rand.Rand, api kmsg.ApiVersionsResponseApiKey) (nam
 	if shape.Many != "" && shape.Long != "" {
 		entries, length = min(entries, pick(rng, 1000, 100_000)), pick(rng, 250, 30_000)
 	}
-	return fmt.Sprintf("%v entries=%d length=%d", shape, entries, length), shape.Build(s.target, entries, length)
+	return fmt.Sprintf("%v entries=%d length=%d", shape, entries, length), shape.Frame(formatter, s.target, entries, length)
 }
 
 func pick[T any](rng *rand.Rand, choices ...T) T { return choices[rng.IntN(len(choices))] }

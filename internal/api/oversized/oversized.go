@@ -6,6 +6,8 @@
 package oversized
 
 import (
+	"bytes"
+	"encoding/binary"
 	"fmt"
 	"math"
 	"reflect"
@@ -103,6 +105,35 @@ func (s Shape) Build(t Target, entries, length int) kmsg.Request {
 	return req
 }
 
+// Frame returns the result of Build as it is sent. kmsg does not encode a string of more than 32,767 bytes, although
+// flexible versions can carry one, so such a string replaces a shorter one in the encoded request.
+func (s Shape) Frame(f *kmsg.RequestFormatter, t Target, entries, length int) []byte {
+	if frame := f.AppendRequest(nil, s.Build(t, entries, length), 1); frame != nil {
+		return frame
+	}
+	compact := func(length int) []byte {
+		text := longText(s.Long, length)
+		return append(binary.AppendUvarint(nil, uint64(len(text)+1)), text...)
+	}
+	const short = 30_000
+	head, tail, found := bytes.Cut(f.AppendRequest(nil, s.Build(t, entries, short), 1), compact(short))
+	if !found {
+		panic(fmt.Sprintf("BUG: %v cannot be encoded", s))
+	}
+	frame := slices.Concat(head, compact(length), tail)
+	binary.BigEndian.PutUint32(frame, uint32(len(frame)-4))
+	return frame
+}
+
+// longText returns the value of the string at a path, with about length bytes.
+func longText(path string, length int) string {
+	unit := "\x01" // quoting makes it four times as long
+	if strings.HasSuffix(path, "Regex") || strings.HasSuffix(path, "Pattern") {
+		unit = []string{`\pL`, `a{999}`, `(a|b)`}[length%3]
+	}
+	return strings.Repeat(unit, length/len(unit))
+}
+
 type builder struct {
 	Shape
 	Target
@@ -190,14 +221,10 @@ func (b *builder) fillArray(v reflect.Value, path string, entry int) {
 func (b *builder) text(path, name string, entry int) string {
 	switch {
 	case path == b.Long:
-		unit, length := "\x01", b.length // quoting makes it four times as long
-		if strings.HasSuffix(name, "Regex") || strings.HasSuffix(name, "Pattern") {
-			unit = []string{`\pL`, `a{999}`, `(a|b)`}[length%3]
-		}
 		if !b.flexible || b.Many != "" {
-			length = min(length, math.MaxInt16)
+			return longText(path, min(b.length, math.MaxInt16))
 		}
-		return strings.Repeat(unit, length/len(unit))
+		return longText(path, b.length)
 	case b.Fill == Distinct && entry > 0:
 		return "n" + strconv.Itoa(entry)
 	case strings.HasPrefix(name, "Group"):
