@@ -153,7 +153,7 @@ func (m *metadataBuilder) createMissing(ctx context.Context, requested []kmsg.Me
 	}
 	if len(names) > 0 {
 		m.r.Account.Waiting(true)
-		partitions := s.autoCreate(ctx, names)
+		partitions := s.autoCreate(s.onBehalfOf(ctx, m.r), names)
 		if m.r.Account != nil {
 			m.r.Account.Mutated(partitions, false)
 		}

@@ -17,10 +17,14 @@ import (
 func (s *Server) createTopics(ctx context.Context, r *Request, req *kmsg.CreateTopicsRequest) (*kmsg.CreateTopicsResponse, error) {
 	ctx, cancel := withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
+	byClient := !s.forControllers || r.Forwarded // brokers send their own requests without an envelope
+	if !byClient {
+		ctx = controller.WithRequester(ctx, s.requesterBehind(r, req))
+	}
 	topics := make([]controller.NewTopic, len(req.Topics))
 	for i := range req.Topics {
 		topics[i] = newTopicOf(&req.Topics[i])
-		topics[i].ByClient = !s.forControllers || r.Forwarded // brokers send their own requests without an envelope
+		topics[i].ByClient = byClient
 	}
 	created, err := s.Controller.CreateTopics(withMutationQuota(ctx, r, 6), topics, req.ValidateOnly)
 	resp := kmsg.NewPtrCreateTopicsResponse()

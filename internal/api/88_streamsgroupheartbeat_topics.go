@@ -86,7 +86,7 @@ func (s *Server) createInternalTopics(ctx context.Context, r *Request, topics []
 func (s *Server) createOnController(ctx context.Context, r *Request, req *kmsg.CreateTopicsRequest) (*kmsg.CreateTopicsResponse, error) {
 	if !s.Mode.Clustered() || s.Active.Leads() {
 		r.Account = s.Quotas.Begin(nil, r.Caller.Principal, r.ClientID, r.Received)
-		return s.createTopics(ctx, r, req)
+		return s.createTopics(s.onBehalfOf(ctx, r), r, req)
 	}
 	var err error
 	if r.Body, err = wire.AppendMessage(nil, req); err != nil {

@@ -1,8 +1,43 @@
 package api
 
-import "github.com/gregor-kafka/gregor/internal/support/statebudget"
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/support/security"
+	"github.com/gregor-kafka/gregor/internal/support/statebudget"
+)
 
 // creatorOf returns the client that health names if the state that r creates fills the memory.
 func creatorOf(r *Request) statebudget.Creator {
 	return statebudget.Creator{Principal: r.Caller.Principal, ClientID: r.ClientID}
+}
+
+// onBehalfOf returns the context for the changes of the metadata that r causes.
+func (s *Server) onBehalfOf(ctx context.Context, r *Request) context.Context {
+	return controller.WithRequester(ctx, s.requester(creatorOf(r)))
+}
+
+// requester describes a client for the controller. Without an authorizer there are no super users, or else the topic
+// policy would apply to nobody.
+func (s *Server) requester(client statebudget.Creator) controller.Requester {
+	isSuper := s.Authorizer != nil && s.Authorizer.IsSuper(&security.Caller{Principal: client.Principal})
+	return controller.Requester{Creator: client, SuperUser: isSuper}
+}
+
+// requesterBehind returns the client for which a broker has sent CreateTopics, or the zero value. The broker itself does
+// not count, because it is usually a super user.
+func (s *Server) requesterBehind(r *Request, req *kmsg.CreateTopicsRequest) controller.Requester {
+	var client extension.Requester
+	body, found := extension.Find(&req.UnknownTags, extension.RequesterTag)
+	isTrusted := found && s.authorizeSilently(r, acl.ClusterAction, acl.Cluster, acl.ClusterName)
+	if !isTrusted || json.Unmarshal(body, &client) != nil {
+		return controller.Requester{}
+	}
+	return s.requester(statebudget.Creator{Principal: security.Principal(client.Principal), ClientID: client.ClientID})
 }

@@ -6,7 +6,7 @@ import "strings"
 // Clients often hide the error's message, so the operator would not otherwise learn the remedy.
 func (s *Server) logDisabled(r *Request, why error) {
 	clientID := r.ClientID[:min(len(r.ClientID), unservedClientIDMax)]
-	if !s.disabled.isNew(unservedRequest{clientID: clientID, key: r.Key}) {
+	if !s.disabled.isNew(unservedRequest{subject: clientID, key: r.Key}) {
 		return
 	}
 	s.Logger.Warn("rejected a request that needs a disabled feature", "api", apiName(r.Key), "client", strings.Clone(clientID),

@@ -49,15 +49,27 @@ func (s *Server) autoCreate(ctx context.Context, names []string) (partitions int
 		s.Logger.Warn("topics could not be created automatically", "topics", names, "err", err)
 	}
 	exists := false
-	for _, r := range results {
-		exists = exists || r.Err == nil || controller.KindOf(r.Err) == controller.TopicAlreadyExists
-		partitions += int(max(r.Partitions, 0))
-		if r.Err != nil && controller.KindOf(r.Err) != controller.TopicAlreadyExists {
-			s.Logger.Warn("topic could not be created automatically", "topic", r.Name, "err", r.Err)
+	for _, t := range results {
+		partitions += int(max(t.Partitions, 0))
+		if t.Err == nil || controller.KindOf(t.Err) == controller.TopicAlreadyExists {
+			exists = true
+		} else {
+			s.logRefusedCreation(ctx, &t)
 		}
 	}
 	if exists {
 		s.awaitOwnChange(ctx)
 	}
 	return partitions
+}
+
+// logRefusedCreation logs why a topic was not created automatically. A policy refuses each of the client's retries, so
+// that is logged once for each topic.
+func (s *Server) logRefusedCreation(ctx context.Context, t *controller.CreatedTopic) {
+	isLasting := controller.KindOf(t.Err) == controller.PolicyViolation
+	if isLasting && !s.refused.isNew(unservedRequest{subject: t.Name}) {
+		return
+	}
+	by := controller.RequesterOf(ctx).Principal
+	s.Logger.Warn("topic could not be created automatically", "topic", t.Name, "by", by, "err", t.Err)
 }

@@ -48,7 +48,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/support/problem"
 	"github.com/gregor-kafka/gregor/internal/support/random"
 	"github.com/gregor-kafka/gregor/internal/support/security"
-	"github.com/gregor-kafka/gregor/internal/support/statebudget"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
 	"github.com/gregor-kafka/gregor/internal/telemetry"
@@ -211,6 +210,7 @@ type Server struct {
 	widePool     *parallel.Pool // the same for the transactions that another broker verifies
 	unserved     unserved
 	disabled     unserved // see logDisabled
+	refused      unserved // see logRefusedCreation
 
 	groupListers, transactionListers *memlimit.Budget
 	largeMembers                     largeMembers
@@ -428,7 +428,7 @@ func (s *Server) callPermitted(ctx context.Context, a *api, r *Request, req kmsg
 		return a.failChange(req, errReadOnly), nil
 	}
 	if a.route == forwarded {
-		ctx = controller.WithCreator(ctx, statebudget.Creator{Principal: r.Caller.Principal, ClientID: r.ClientID})
+		ctx = s.onBehalfOf(ctx, r)
 	}
 	complete := s.protectInternalTopics(r, req)
 	resp, err := s.callAuthorized(ctx, a, r, req)

@@ -17,7 +17,7 @@ const (
 // An unservedRequest identifies an unsupported API or version from one client ID. As in Kafka, such a request closes
 // the connection without a response, so only the log can explain why.
 type unservedRequest struct {
-	clientID     string
+	subject      string // the client ID, or the topic of a refused creation
 	key, version int16
 }
 
@@ -37,7 +37,7 @@ func (u *unserved) isNew(r unservedRequest) bool {
 	if u.seen == nil {
 		u.seen = map[unservedRequest]bool{}
 	}
-	r.clientID = strings.Clone(r.clientID) // do not keep the request buffer alive
+	r.subject = strings.Clone(r.subject) // do not keep the request buffer alive
 	u.seen[r] = true
 	return true
 }
@@ -53,7 +53,7 @@ func (s *Server) logUnserved(r *Request) {
 		address, software = r.Conn.RemoteAddr().String(), r.Conn.Software().Name
 	}
 	s.Logger.Warn("closing the connection: unsupported API or API version", "api", apiName(r.Key), "version", r.Version,
-		"client", requested.clientID, "software", software, "address", address)
+		"client", requested.subject, "software", software, "address", address)
 }
 
 // apiName returns the name of an API key, or its number if the key is unknown.

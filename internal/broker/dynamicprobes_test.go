@@ -26,7 +26,7 @@ import (
 // probes returns the probes of TestDynamicKeys by key. The probe of a topic key also covers the broker key that is its default.
 func probes() map[string]*probe {
 	all := map[string]*probe{}
-	for _, some := range []map[string]*probe{appendProbes(), segmentProbes(), cleanerProbes(), replicationProbes(), groupProbes(), streamsProbes(), shareMembershipProbes(), shareDeliveryProbes(), networkProbes(), securityProbes(), telemetryProbes(), metricsProbes(), repairProbes(), deadLetterProbes(), remoteReadProbes(), tierManagerProbes(), tieredLogProbes(), registryProbes()} {
+	for _, some := range []map[string]*probe{policyProbes(), appendProbes(), segmentProbes(), cleanerProbes(), replicationProbes(), groupProbes(), streamsProbes(), shareMembershipProbes(), shareDeliveryProbes(), networkProbes(), securityProbes(), telemetryProbes(), metricsProbes(), repairProbes(), deadLetterProbes(), remoteReadProbes(), tierManagerProbes(), tieredLogProbes(), registryProbes()} {
 		maps.Copy(all, some)
 	}
 	return all

@@ -34,6 +34,7 @@ func (b *Broker) logStartup(c *config.Broker, took time.Duration) {
 	if c.IsBroker() {
 		b.logDisabledFeatures()
 		b.settings.WarnOfLocalCordon(b.quorum.Image())
+		b.settings.WarnOfUnusedPolicy()
 	}
 }
 

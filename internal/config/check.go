@@ -19,7 +19,7 @@ func (b *Broker) combinationErrors() []error {
 		b.familyErrors("log.retention.ms", math.MinInt64), b.familyErrors("log.roll.ms", 1),
 		b.familyErrors("log.roll.jitter.ms", 0), b.familyErrors("log.flush.interval.ms", 0),
 		[]error{
-			b.checkLoadFactor(), b.checkCleaner(), b.checkQuotaCallback(), b.checkConnections(),
+			b.checkLoadFactor(), b.checkCleaner(), b.checkQuotaCallback(), b.checkPolicyNames(), b.checkConnections(),
 			b.checkAssignors(), b.checkShareGroups(), b.checkStreamsGroups(), b.checkConsumerGroups(), b.Topic(nil).checkCombinations(),
 		})
 }
@@ -78,7 +78,7 @@ func (b *Broker) staticErrors() (errs []error) {
 	}
 	_, httpErr := b.HTTPListener()
 	_, registryErr := b.RegistryListener()
-	return slices.Concat(errs, b.listenerErrors(), []error{b.checkLogDirs(), b.checkCordoned(nil), httpErr, registryErr, b.checkVoters(), b.checkAuthorizer(), b.checkSuperUsers()})
+	return slices.Concat(errs, b.listenerErrors(), b.policyClassErrors(), []error{b.checkLogDirs(), b.checkCordoned(nil), httpErr, registryErr, b.checkVoters(), b.checkAuthorizer(), b.checkSuperUsers()})
 }
 
 // listenerErrors checks the syntax of each key that defines listeners, and then how the keys fit together.

@@ -180,9 +180,6 @@ func TestParseWarnings(t *testing.T) {
 	f("segment.ms=1", "unknown configuration keys, ignored: segment.ms (a topic key; did you mean log.roll.ms?)")
 	f("num.io.threads=4\nlistener.name.plaintext.num.network.threads=2\nshare.coordinator.state.topic.min.isr=1")
 	f("remote.log.storage.system.enable=FALSE\nmetric.reporters=\nreplica.selector.class=org.apache.kafka.common.replica.LeaderSelector")
-	for _, key := range []string{"create.topic.policy.class.name", "alter.config.policy.class.name"} {
-		f(key+"=a.B", "server.properties:1: "+key+"=a.B: the policy is not enforced, because gregor cannot load Java classes; restrict these requests with ACLs instead")
-	}
 	f("replica.selector.class=a.B", "server.properties:1: replica.selector.class=a.B has no effect, because gregor cannot load Java classes; consumers fetch from the leader")
 	for key, instead := range map[string]string{
 		"group.share.assignors": "share groups use the simple assignor", "group.streams.assignors": "streams groups use the sticky assignor",

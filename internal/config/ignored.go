@@ -21,7 +21,6 @@ type IgnoreReason struct {
 var ignoreReasons = []*IgnoreReason{
 	{"threads", "Thread pools", "it runs its work on goroutines instead of fixed thread pools", SeverityInfo},
 	{"internals", "Tuning of Kafka's internals", "it implements the mechanism differently and does not make it configurable", SeverityInfo},
-	{"plugins", "Policy plugins", "it cannot load Java classes", SeverityWarning},
 	{"metrics", "Metrics reporters", "it serves Prometheus metrics over HTTP instead of using Java reporters", SeverityWarning},
 	{"assertions", "OAuth assertions", "it does not request tokens with JWT bearer assertions", SeverityWarning},
 	{"scopes", "OAuth scopes", "it authorizes by the token's subject and does not read the scopes of signed tokens", SeverityInfo},
@@ -51,8 +50,6 @@ func (r *Report) addIgnored(s *setting, k *Key) {
 	switch value := trim(s.value); {
 	case p.Severity == SeverityInfo || value == "" || k.HasDefault && strings.EqualFold(value, k.Default):
 		p.Severity, p.group = SeverityInfo, "Kafka keys that gregor does not need, ignored"
-	case k.Ignored.id == "plugins":
-		p.Err = fmt.Errorf("%s: the policy is not enforced, because gregor cannot load Java classes; restrict these requests with ACLs instead", s.shown())
 	case k.Old():
 		p.group, p.Err = "keys of older Kafka releases, ignored", fmt.Errorf("%s has no effect: Kafka %s was the last release with this key", s.name, k.LastKnown)
 	default:

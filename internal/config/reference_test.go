@@ -50,11 +50,11 @@ func TestEveryKeyHasItsOwnDescription(t *testing.T) {
 
 func TestDescriptionGivesTheReasonForIgnoring(t *testing.T) {
 	used, _ := Lookup(ScopeBroker, "num.partitions")
-	ignored, _ := Lookup(ScopeBroker, "create.topic.policy.class.name")
+	ignored, _ := Lookup(ScopeBroker, "num.io.threads")
 	if got := used.Description(); got != used.Doc {
 		t.Errorf("got %q, want %q", got, used.Doc)
 	}
-	if got, want := ignored.Description(), ignored.Doc+" gregor ignores this key because it cannot load Java classes."; got != want {
+	if got, want := ignored.Description(), ignored.Doc+" gregor ignores this key because it runs its work on goroutines instead of fixed thread pools."; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

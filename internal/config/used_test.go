@@ -46,7 +46,7 @@ var readHere = []string{
 func usedKeys(t *testing.T) map[string]bool {
 	t.Helper()
 	used := make(map[string]bool)
-	for _, name := range readHere {
+	for _, name := range slices.Concat(readHere, policyKeys, policyClassKeys) {
 		used[name] = true
 	}
 	for _, internal := range append(slices.Clone(InternalTopics), SchemasTopic) {

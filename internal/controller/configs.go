@@ -58,12 +58,16 @@ func alterConfigs(img *metadata.Image, resources []AlterConfig, g decisionContex
 		count[r.Resource]++
 	}
 	var manual manualChoices
+	policy := newTopicPolicy(img, &g.Rules)
 	for i, r := range resources {
 		if count[r.Resource] > 1 {
 			results[i] = reject(InvalidRequest, "Each resource must appear at most once.")
 			continue
 		}
 		changed, err := alterConfig(img, r, &g.Rules)
+		if err == nil {
+			err = policy.checkConfigs(r.Resource, changed)
+		}
 		var tracked []metadata.Record
 		if err == nil {
 			tracked, err = trackThrottles(img, r, changed, g.now)

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller/clocks"
 	"github.com/gregor-kafka/gregor/internal/controller/liveness"
 	"github.com/gregor-kafka/gregor/internal/hold"
@@ -84,6 +85,9 @@ type Rules struct {
 	// Topics returns a function that looks up a topic's rules in an image. If it is nil, every topic has the defaults.
 	Topics func(img *metadata.Image) func(topic string) TopicRules
 
+	// TopicPolicy returns the operator's rules for topics in an image, or nil if there are none. It may be nil.
+	TopicPolicy func(img *metadata.Image) *config.TopicPolicy
+
 	// MissingOverrides returns a function that looks up the configs that an internal topic lacks in an image, where the
 	// defaults would lose its records. It may be nil.
 	MissingOverrides func(img *metadata.Image) func(topic string) map[string]string
@@ -110,6 +114,8 @@ type Rules struct {
 
 	// impaired are the brokers that elections avoid (see session.impaired). The controller sets it for each decision.
 	impaired []int32
+	// bySuperUser is Requester.SuperUser. The controller sets it for each decision.
+	bySuperUser bool
 }
 
 // A decisionContext holds all inputs of a decision other than the Image and the request. Equal inputs produce identical
@@ -323,6 +329,7 @@ func propose[A any](ctx context.Context, c *Controller, validateOnly bool, d dec
 		var records []metadata.Record
 		tail := c.opts.Quorum.Tail()
 		g := c.newContext(tail)
+		g.bySuperUser = RequesterOf(ctx).SuperUser
 		if account != nil {
 			g.mutations = &allowance{tokens: account.Mutations()}
 		}

@@ -65,6 +65,7 @@ func createTopics(
 	}
 	var manual manualChoices
 	memory := capacity{img: img}
+	policy := newTopicPolicy(img, &g.Rules)
 	source := g.source()
 	place := newPlacer(img, rand.New(source), g.sessions.unwritable()...)
 	for i := range topics {
@@ -79,6 +80,9 @@ func createTopics(
 			t.ReplicationFactor = orDefault(t.ReplicationFactor, defaults.factor)
 		}
 		created, result, err := createTopic(img, t, uuid.From(source), place, defaults.minISR, &g.Rules)
+		if err == nil {
+			err = policy.checkCreation(&result)
+		}
 		if err == nil {
 			err = g.checkRoom(t.Name, len(records)+int(result.Partitions))
 		}

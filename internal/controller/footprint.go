@@ -22,13 +22,6 @@ const (
 	ownReserveDivisor    = 64 // for each class, whatever the others take
 )
 
-type creatorKey struct{}
-
-// WithCreator returns a context that names the client of a request, so that health can say who fills the metadata.
-func WithCreator(ctx context.Context, by statebudget.Creator) context.Context {
-	return context.WithValue(ctx, creatorKey{}, by)
-}
-
 // decideWithinMemory is like decide, but rejects the whole request if admitMetadata does.
 func (c *Controller) decideWithinMemory[A any](ctx context.Context, validateOnly bool, d decision[A]) (A, error) {
 	var growth int64
@@ -44,7 +37,7 @@ func (c *Controller) decideWithinMemory[A any](ctx context.Context, validateOnly
 			}
 			return records, response, nil
 		})
-	by, _ := ctx.Value(creatorKey{}).(statebudget.Creator)
+	by := RequesterOf(ctx).Creator // so that health can say who fills the metadata
 	c.opts.Memory.Note(growth, by)
 	if full != nil {
 		c.opts.Memory.Warn(c.opts.Logger, fmt.Errorf("%w: %w", statebudget.ErrFull, full), by)

@@ -34,8 +34,12 @@ func alterReassignments(
 	var manual manualChoices
 	var wanted []int32
 	resized := resizedTopics{}
+	policy := newTopicPolicy(img, rules)
 	for i, a := range list {
 		c, err := changes.reassigned(a, mayResize)
+		if err == nil {
+			err = policy.checkReassignment(a)
+		}
 		// The second change would be decided on the partition from before the first one.
 		if err == nil && changed[a.Partition] {
 			err = reject(InvalidRequest, "the request names %s twice", a.Partition)

@@ -161,6 +161,7 @@ func createPartitions(
 	}
 	place := newPlacer(img, rand.New(g.source()), g.sessions.unwritable()...)
 	memory := capacity{img: img}
+	policy := newTopicPolicy(img, &g.Rules)
 	for i, t := range topics {
 		if count[t.Topic] > 1 {
 			results[i] = reject(InvalidRequest, "Duplicate topic name.")
@@ -169,6 +170,9 @@ func createPartitions(
 		added, err := addPartitions(img, t, place)
 		if err == nil {
 			err = checkNotMirrored(img, img.Topic(t.Topic), PolicyViolation, "add partitions")
+		}
+		if err == nil {
+			err = policy.checkPartitions(t.Topic, int(t.Count))
 		}
 		if err == nil {
 			err = g.checkRoom(t.Topic, len(records)+len(added))

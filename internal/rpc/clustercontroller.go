@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"maps"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
 	"github.com/gregor-kafka/gregor/internal/support/backoff"
 	"github.com/gregor-kafka/gregor/internal/support/uuid"
@@ -34,7 +36,13 @@ func (c *ClusterController) CreateTopics(ctx context.Context, topics []controlle
 	if c.Active.Leads() {
 		return c.Controller.CreateTopics(ctx, topics, validateOnly)
 	}
-	received, err := c.Active.Request(ctx, createTopicsOf(topics, validateOnly), 7)
+	req := createTopicsOf(topics, validateOnly)
+	if by := controller.RequesterOf(ctx); by.Principal != "" {
+		client := extension.Requester{Principal: string(by.Principal), ClientID: by.ClientID}
+		encoded, _ := json.Marshal(client) // its types cannot fail
+		req.UnknownTags.Set(extension.RequesterTag, encoded)
+	}
+	received, err := c.Active.Request(ctx, req, 7)
 	if err != nil {
 		return nil, unanswered(err)
 	}

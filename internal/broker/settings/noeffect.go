@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/broker/channels"
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/config/mode"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -111,6 +112,18 @@ func (s *Settings) WarnOfLocalCordon(img *metadata.Image) {
 	}
 }
 
+// WarnOfUnusedPolicy logs the rules for topics in the file of a node that never decides about topics.
+func (s *Settings) WarnOfUnusedPolicy() {
+	c, _ := s.Now().With(nil, nil)
+	if c.Mode() != mode.Observer {
+		return
+	}
+	for _, key := range c.PolicyKeysInUse() {
+		s.logger.Warn("config has no effect", "key", key,
+			"reason", "only controllers apply the topic policy; set the key with gregor configs set cluster")
+	}
+}
+
 // withoutEffect adds what depends on this node's roles and listeners to config.Broker.WithoutEffect.
 func (s *Settings) withoutEffect(scope config.Scope, r metadata.ConfigResource, name string) string {
 	c := s.Now()
@@ -119,6 +132,9 @@ func (s *Settings) withoutEffect(scope config.Scope, r metadata.ConfigResource, 
 	}
 	if reason := repairWithoutEffect(c, r, name); reason != "" {
 		return reason
+	}
+	if strings.HasPrefix(name, config.PolicyKeyPrefix) && r != ClusterResource {
+		return "the topic policy reads only the cluster-wide value"
 	}
 	listener, key := config.ListenerOf(name)
 	isNamed := func(other string) bool { return listener == "" || strings.ToLower(other) == listener }

@@ -26,6 +26,7 @@ func (s *Settings) Rules() controller.Rules {
 	rules.MinISR = s.Now().InFile("min.insync.replicas")
 	rules.IgnoresCase = s.ignoresCase
 	rules.MissingOverrides = s.missingOverrides
+	rules.TopicPolicy = s.topicPolicy
 	voters, _ := s.Now().QuorumVoters() // checked at startup
 	for _, v := range voters {
 		rules.Controllers = append(rules.Controllers, v.ID)
@@ -118,6 +119,12 @@ func (s *Settings) topicRules(img *metadata.Image) func(string) controller.Topic
 		t := c.TopicNamed(name, img.TopicConfigs(name))
 		return controller.TopicRules{MinISR: t.Int("min.insync.replicas"), Unclean: t.Bool("unclean.leader.election.enable")}
 	}
+}
+
+// topicPolicy leaves out this node's own dynamic values, so that the rules do not change with the active controller.
+func (s *Settings) topicPolicy(img *metadata.Image) *config.TopicPolicy {
+	c, _ := s.Now().With(img.Configs(ClusterResource), nil)
+	return c.TopicPolicy()
 }
 
 // missingOverrides implements controller.Rules.MissingOverrides.

@@ -14,8 +14,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/launch"
 )
 
-const policySuffix = ".policy.class.name"
-
 // A Spec describes a cluster. The zero value is one node with a PLAINTEXT listener on a free port.
 type Spec struct {
 	Nodes   int   // 0 for as many as NodeIDs or Ports has, or else 1
@@ -75,7 +73,7 @@ func holdsAnyway(key, value string) bool {
 	case "ssl.client.auth":
 		return value == "none"
 	}
-	return value == "" && strings.HasSuffix(key, policySuffix)
+	return false
 }
 
 // takeNodeSettings moves Kafka's keys for the ID and the listeners of a single node to the fields for them.
@@ -141,10 +139,7 @@ func checkKey(key string) error {
 	if key == "" || strings.ContainsAny(key, "=:#!\\ \t\f\r\n") {
 		return fmt.Errorf("%q is not a valid key", key)
 	}
-	if k, known := config.Lookup(config.ScopeBroker, key); known {
-		if k.Ignored != nil && strings.HasSuffix(key, policySuffix) { // a policy would reject requests
-			return fmt.Errorf("%s would have no effect in gregor, because %s", key, k.Ignored.Because)
-		}
+	if _, known := config.Lookup(config.ScopeBroker, key); known {
 		return nil
 	}
 	if k, ok := config.Lookup(config.ScopeTopic, key); ok && k.BrokerKey != "" {

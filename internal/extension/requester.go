@@ -1,0 +1,16 @@
+package extension
+
+// RequesterTag is a tagged field in the CreateTopics requests of a broker.
+const RequesterTag = 11_400
+
+// A Requester is the client for which a broker creates topics automatically.
+type Requester struct {
+	Principal string `json:"principal"`
+	ClientID  string `json:"clientId"`
+}
+
+var _ = declare(Entry{
+	Kind: TaggedField, In: "CreateTopics", Number: RequesterTag, Permission: clusterAction,
+	Codec:   "request: JSON (`extension.Requester`)",
+	Purpose: "names the client of an automatic creation, so that the controller can tell whether the topic policy applies",
+})
