@@ -1,13 +1,17 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-kafka/gregor/internal/backup/create"
+	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/source"
 	"github.com/gregor-kafka/gregor/internal/support/human"
 )
@@ -71,6 +75,9 @@ If it cannot read something, or ACLs may hide it, the command lists that, and th
 		if err != nil {
 			return err
 		}
+		if len(result.Unread) == 0 {
+			reportBackup(c, &o, result)
+		}
 		if err := write(c, backupCreateText, result); err != nil || len(result.Unread) == 0 {
 			return err
 		}
@@ -78,6 +85,23 @@ If it cannot read something, or ACLs may hide it, the command lists that, and th
 	})
 	setExitCodes(cmd, "0 if the backup is complete, 1 if it is partial or has failed, 2 for misuse, or if the cluster or the store did not respond in time.")
 	return cmd
+}
+
+// backupReportTimeout limits the report to the cluster, because the backup itself may have no time limit.
+const backupReportTimeout = 30 * time.Second
+
+// reportBackup lets the cluster notice when its backups stop. A failure is a warning, because the backup is complete.
+func reportBackup(c *call, o *create.Options, result *create.Result) {
+	ctx, cancel := context.WithTimeout(c.ctx, backupReportTimeout)
+	defer cancel()
+	selective := len(o.Topics) > 0 && !slices.Contains(o.Topics, "*")
+	err := c.client.ReportBackup(ctx, extension.BackupReport{Selective: selective})
+	// A user who backs up only its own topics is not expected to have rights on the cluster.
+	isExpected := selective && admin.Denied(err)
+	if err != nil && !isExpected {
+		result.Warnings = append(result.Warnings,
+			"the cluster has not recorded this backup, and may report it as overdue: "+err.Error())
+	}
 }
 
 func backupCreateText(r *create.Result) string {

@@ -824,6 +824,28 @@ tests:
               runbook: docs/problems.md#tier-uploads-lagging
       - {alertname: GregorTierUploadsLagging, eval_time: 35m, exp_alerts: []}
       - {alertname: GregorTierUploadsLagging, eval_time: 59m, exp_alerts: []}
+  - name: GregorBackupOverdue
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x40
+      - series: 'gregor_info{job="j", instance="b", cluster_id="c", node_id="2"}'
+        values: 1x40
+      - series: 'gregor_problems{job="j", instance="a", code="backup-overdue", kind="backup", severity="warning"}'
+        values: _x10 1x10 stale
+      - series: 'gregor_problems{job="j", instance="b", code="backup-overdue", kind="backup", severity="notice"}'
+        values: _x10 1x10 stale
+    alert_rule_test:
+      - {alertname: GregorBackupOverdue, eval_time: 14m, exp_alerts: []}
+      - alertname: GregorBackupOverdue
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, code: backup-overdue, cluster_id: c}
+            exp_annotations:
+              summary: "The cluster's backup is overdue."
+              runbook: docs/problems.md#backup-overdue
+      - {alertname: GregorHealthWarning, eval_time: 19m, exp_alerts: []}
+      - {alertname: GregorBackupOverdue, eval_time: 25m, exp_alerts: []}
   - name: GregorConsumerGroupStuck
     interval: 1m
     input_series:

@@ -433,6 +433,17 @@ groups:
         annotations:
           summary: "Partitions that node {{ $labels.node_id }} writes faster than it uploads them: {{ $value }}."
           runbook: docs/problems.md#tier-uploads-lagging
+      - alert: GregorBackupOverdue
+        expr: |
+          group by (namespace, cluster_id) (
+            gregor_problems{code="backup-overdue"}
+            * on (job, instance) group_left (cluster_id) gregor_info
+          )
+        for: 5m
+        labels: {severity: warning, code: backup-overdue}
+        annotations:
+          summary: "The cluster's backup is overdue."
+          runbook: docs/problems.md#backup-overdue
   - name: gregor-clients
     rules:
       # A lag of 1 is ignored, because many clients do not commit past the marker of the last transaction.

@@ -42,6 +42,7 @@ func clusterCalls() []clusterCall {
 		{tag: extension.UndeleteTag, needs: perRequest, serve: withJSON((*Server).serveDeleted), command: true},
 		{tag: extension.HoldsTag, needs: perRequest, serve: withJSON((*Server).serveHolds), command: true},
 		{tag: extension.EraseKeyTag, needs: perRequest, serve: withJSON((*Server).serveEraseKey), command: true},
+		{tag: extension.BackupReportTag, needs: acl.Describe, serve: withJSON((*Server).serveBackupReport), command: true},
 		{tag: extension.DiagnosticsTag, needs: perRequest, serve: (*Server).serveDiagnostics, onController: true},
 		{tag: extension.ReadableSubjectsTag, needs: perRequest, serve: (*Server).serveReadableSubjects},
 		{tag: extension.GroupViewTag, needs: acl.ClusterAction, serve: (*Server).serveGroupView},
@@ -126,6 +127,7 @@ func (s *Server) serveControllerCall(ctx context.Context, req *kmsg.AssignReplic
 		{tag: extension.MirrorChangeTag, serve: func(b []byte) ([]byte, error) { return callJSON(ctx, b, s.Controller.ChangeMirror) }},
 		{tag: extension.UndeleteChangeTag, serve: func(b []byte) ([]byte, error) { return callJSON(ctx, b, s.Controller.ChangeDeleted) }},
 		{tag: extension.EndThrottlesTag, serve: func(b []byte) ([]byte, error) { return callJSON(ctx, b, s.Controller.EndThrottles) }},
+		{tag: extension.BackupReportTag, serve: func(b []byte) ([]byte, error) { return callJSON(ctx, b, s.Controller.RecordBackup) }},
 	} {
 		body, found := extension.Find(&req.UnknownTags, call.tag)
 		if !found || len(req.Directories) > 0 {

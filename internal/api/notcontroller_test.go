@@ -59,6 +59,10 @@ func (e *inactiveController) EndThrottles(context.Context, extension.EndThrottle
 	return 0, e.reject()
 }
 
+func (e *inactiveController) RecordBackup(context.Context, extension.BackupReport) (extension.LastBackup, error) {
+	return extension.LastBackup{}, e.reject()
+}
+
 func (e *inactiveController) ChangeDrains(context.Context, extension.DrainChange) error {
 	return e.reject()
 }

@@ -158,6 +158,7 @@ type Controller interface {
 	ChangeMirror(context.Context, mirrorstate.Change) (mirrorstate.Result, error)
 	ChangeDeleted(context.Context, undeletestate.Change) (undeletestate.Result, error)
 	EndThrottles(context.Context, extension.EndThrottles) (int, error)
+	RecordBackup(context.Context, extension.BackupReport) (extension.LastBackup, error)
 	ChangeDrains(context.Context, extension.DrainChange) error
 	PendingElections(ctx context.Context, partitions []topic.Partition, withReplicas bool) ([]bestlog.Status, error)
 	AlterReassignments(ctx context.Context, list []controller.Reassignment, mayResize bool) ([]error, error)

@@ -90,6 +90,7 @@ type Broker struct {
 
 	// The life of the node.
 	// Invariant: state only advances, in the order Starting, Recovery, Running, ShuttingDown. It may skip states.
+	began         time.Time
 	state         atomic.Int32 // a web.State
 	started       component.Stack
 	cancelStartup context.CancelFunc // cancels a startup that is still in progress
@@ -171,7 +172,7 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 
 func startOnce(ctx context.Context, o Options) (*Broker, error) {
 	began := time.Now()
-	b := &Broker{logger: loglevel.Wrap(o.Logger), env: o.Env.Complete(), presetID: o.ClusterID, process: o.Process, done: make(chan struct{})}
+	b := &Broker{began: began, logger: loglevel.Wrap(o.Logger), env: o.Env.Complete(), presetID: o.ClusterID, process: o.Process, done: make(chan struct{})}
 	var err error
 	if b.firstUsers, err = firstusers.Parse(o.AddSCRAM); err != nil {
 		return nil, err

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/api"
 	"github.com/gregor-kafka/gregor/internal/broker/lifecycle"
@@ -91,6 +92,9 @@ func (b *Broker) addRunningProblems(h *web.Health) {
 		h.Add(problems.Gaps(b.replicas, b.env.Now())...)
 		h.Add(led.Uncommitted()...)
 		h.Add(led.OldTimestamps(b.env.Now())...)
+		if b.metadataCurrent() {
+			h.Add(problems.Backup(b.image(), b.settings.Now(), b.env.Now(), time.Since(b.began))...)
+		}
 	}
 	if b.replicas != nil || b.quorum.Leads() { // a dedicated controller learns the other times only while it is active
 		h.Add(b.clocks.Problems()...)

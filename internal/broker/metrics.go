@@ -42,7 +42,7 @@ func (b *Broker) collectQuorum() {
 	}
 	b.web.Collect(
 		web.MetadataState(b.metadataCurrent), web.Cluster(b.logs.NodeID(), b.quorum, b.metadataCurrent),
-		web.Raft(b.quorum, fetches), web.Failovers(b.failovers),
+		web.Raft(b.quorum, fetches), web.Failovers(b.failovers), web.LastBackup(b.quorum.Image, b.metadataCurrent),
 	)
 	if b.repairer != nil {
 		b.web.Collect(web.SelfRepair(b.repairer))

@@ -1,8 +1,12 @@
 package broker
 
 import (
+	"fmt"
+	"strings"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/extension"
 )
 
 func policyProbes() map[string]*probe {
@@ -19,5 +23,11 @@ func policyProbes() map[string]*probe {
 		"gregor.topic.policy.min.insync.replicas":    creates("2"),
 		"gregor.topic.policy.min.replication.factor": creates("2"),
 		"gregor.topic.policy.name.pattern":           creates("old"),
+		"gregor.backup.max.age.ms": {value: "1000", scenario: func(l *probeRun) any {
+			_, err := l.controller.RecordBackup(l.Context(), extension.BackupReport{})
+			l.Must(err)
+			time.Sleep(3 * time.Second)
+			return strings.Contains(fmt.Sprint(l.health()), "the last complete backup")
+		}},
 	}
 }

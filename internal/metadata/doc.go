@@ -44,6 +44,7 @@
 //
 // # Subpackages
 //
+//	backupstate                                the time of the last complete backup
 //	mirrorstate, registrystate, undeletestate  what the metadata stores for these features
 //	accessstate                                how each broker protects its records
 //	applied                                    the users and ACLs that startups have given to the cluster

@@ -124,3 +124,12 @@ func (c *ClusterController) EndThrottles(ctx context.Context, end extension.EndT
 func (c *ClusterController) StoreRegistryProgress(ctx context.Context, w extension.RegistryProgress) (extension.RegistryProgress, error) {
 	return c.askController(ctx, jsonCall{tag: extension.RegistryProgressTag, unsupported: errNoRegistryProgress}, w, c.Controller.StoreRegistryProgress)
 }
+
+// ErrNoBackupReports is the result of RecordBackup if the active controller does not know the call.
+var ErrNoBackupReports = errors.New("the active controller runs Apache Kafka or an earlier release")
+
+// RecordBackup sends the report of a complete backup to the active controller.
+func (c *ClusterController) RecordBackup(ctx context.Context, r extension.BackupReport) (extension.LastBackup, error) {
+	call := jsonCall{tag: extension.BackupReportTag, unsupported: ErrNoBackupReports}
+	return c.askController(ctx, call, r, c.Controller.RecordBackup)
+}

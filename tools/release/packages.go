@@ -72,6 +72,8 @@ func (r *release) packageContents(b binary, format kind) (contents files.Content
 		file{name: "/usr/bin/gregor", mode: 0o755, from: b.path},
 		r.sourceFile(configFile, "deploy/systemd/server.properties"),
 		r.sourceFile("/usr/lib/systemd/system/gregor.service", "deploy/systemd/gregor.service"),
+		r.sourceFile("/usr/lib/systemd/system/gregor-backup.service", "deploy/systemd/gregor-backup.service"),
+		r.sourceFile("/usr/lib/systemd/system/gregor-backup.timer", "deploy/systemd/gregor-backup.timer"),
 		r.sourceFile("/usr/lib/sysusers.d/gregor.conf", "deploy/systemd/gregor.sysusers"),
 		r.sourceFile("/usr/share/gregor/alerts.yaml", "deploy/monitoring/alerts.yaml"),
 		r.sourceFile("/usr/share/gregor/dashboard.json", "deploy/monitoring/dashboard.json"),

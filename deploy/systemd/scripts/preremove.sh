@@ -10,8 +10,8 @@ remove | 0) ;;
 esac
 
 if [ -z "$root" ] && [ -d /run/systemd/system ]; then
-  systemctl stop gregor.service || true
+  systemctl stop gregor-backup.timer gregor-backup.service gregor.service || true
 fi
 if command -v systemctl >/dev/null; then
-  systemctl ${root:+"--root=$root"} --no-reload --quiet disable gregor.service || true
+  systemctl ${root:+"--root=$root"} --no-reload --quiet disable gregor-backup.timer gregor.service || true
 fi

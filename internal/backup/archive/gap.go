@@ -18,6 +18,19 @@ const (
 	NoQuotas    = "the backup has no quotas"
 )
 
+// Further notes that depend only on what a backup was asked for.
+const (
+	SkippedACLs    = NoACLs + ", because it was taken with --skip acls"
+	SkippedQuotas  = NoQuotas + ", because it was taken with --skip quotas"
+	NoGroupConfigs = "the backup has no group configs, such as share.isolation.level; " +
+		"set them again before the share groups of a restored cluster start"
+)
+
+// IsRoutineNote reports whether every backup of a cluster with the same flags has a note. It matters only to a restore.
+func IsRoutineNote(note string) bool {
+	return strings.HasPrefix(note, NoPasswords) || note == SkippedACLs || note == SkippedQuotas || note == NoGroupConfigs
+}
+
 // IsAccessNote reports whether a note is about users, ACLs or quotas, which concern only the restore of a cluster.
 func IsAccessNote(note string) bool {
 	return strings.HasPrefix(note, NoPasswords) || strings.HasPrefix(note, NoACLs) || strings.HasPrefix(note, NoQuotas)

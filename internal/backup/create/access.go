@@ -31,7 +31,7 @@ func (r *run) addNote(note string) {
 // credentials no client can read.
 func (r *run) readACLs(ctx context.Context) (list []archive.ACL, settings *acl.Settings) {
 	if r.SkipACLs {
-		r.addNote(archive.NoACLs + ", because it was taken with --skip acls")
+		r.addNote(archive.SkippedACLs)
 		if r.Cluster.LacksAuthorizer(ctx, source.AnyBroker) {
 			settings = r.readSettings(ctx, false)
 		}
@@ -83,7 +83,7 @@ func (r *run) readSettings(ctx context.Context, hasAuthorizer bool) *acl.Setting
 
 func (r *run) readQuotas(ctx context.Context) (list []archive.Quota) {
 	if r.SkipQuotas {
-		r.addNote(archive.NoQuotas + ", because it was taken with --skip quotas")
+		r.addNote(archive.SkippedQuotas)
 		return nil
 	}
 	err := r.retry(ctx, func() error {

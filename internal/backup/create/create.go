@@ -116,6 +116,7 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 	r.addOmissions(m)
 	r.addSurprises(m)
 	result := &Result{URL: o.Repository.URL(), Written: r.written.Load(), Unread: append([]archive.Gap{}, m.Gaps...), Warnings: append([]string{}, m.Notes...)}
+	result.Warnings = slices.DeleteFunc(result.Warnings, archive.IsRoutineNote)
 	if result.Summary, err = r.writer.Commit(ctx, m); err != nil {
 		return nil, err
 	}

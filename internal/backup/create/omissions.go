@@ -69,8 +69,7 @@ func (r *run) addOmissions(m *archive.Manifest) {
 		m.Notes = append(m.Notes, archive.NoSchemas)
 	}
 	if slices.ContainsFunc(m.Groups, func(g archive.Group) bool { return g.Share }) {
-		m.Notes = append(m.Notes, "the backup has no group configs, such as share.isolation.level; "+
-			"set them again before the share groups of a restored cluster start")
+		m.Notes = append(m.Notes, archive.NoGroupConfigs)
 	}
 }
 

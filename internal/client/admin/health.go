@@ -75,7 +75,7 @@ func (c *Client) settingWarnings(ctx context.Context, s *clusterState) []string 
 }
 
 func (s *clusterState) problems() []Problem {
-	ofNodes := []ProblemKind{Unauthorized, Unresponsive, StoppedNode, StorageFailure, SetAsideData, SecurityFailure, MirrorFailure, ShareGroupFailure}
+	ofNodes := []ProblemKind{Unauthorized, Unresponsive, StoppedNode, StorageFailure, SetAsideData, SecurityFailure, MirrorFailure, ShareGroupFailure, OverdueBackup}
 	if s.quorumErr == nil || unauthorized(s.quorumErr) || Unauthenticated(s.quorumErr) { // otherwise all brokers repeat that there is no controller
 		ofNodes = append(ofNodes, DetachedNode)
 	}

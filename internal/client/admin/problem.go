@@ -38,6 +38,7 @@ const (
 	SecurityFailure       ProblemKind = "security"
 	MirrorFailure         ProblemKind = "mirror"
 	ShareGroupFailure     ProblemKind = "share-groups"
+	OverdueBackup         ProblemKind = "backup"
 	OfflineBroker         ProblemKind = "offline-broker"
 	WaitingElection       ProblemKind = "waiting-election"
 	Offline               ProblemKind = "offline-partitions"
@@ -104,6 +105,8 @@ func reportedProblem(id int32, node string, p problem.Problem) Problem {
 		kind = MirrorFailure
 	case problem.ShareGroups:
 		kind = ShareGroupFailure
+	case problem.Backup:
+		kind = OverdueBackup
 	}
 	if p.Code == problem.VotersLostMetadata {
 		kind = StoppedNode

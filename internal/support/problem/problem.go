@@ -84,11 +84,12 @@ const (
 	ShareGroups     Kind = "share-groups"
 	Memory          Kind = "memory"
 	Retention       Kind = "retention"
+	Backup          Kind = "backup"
 )
 
 // Kinds returns all kinds.
 func Kinds() []Kind {
-	return []Kind{Startup, Membership, Metadata, OtherCluster, Disk, OfflineReplicas, Replication, CorruptData, SetAside, TieredStorage, Security, SchemaRegistry, Mirror, ShareGroups, Memory, Retention}
+	return []Kind{Startup, Membership, Metadata, OtherCluster, Disk, OfflineReplicas, Replication, CorruptData, SetAside, TieredStorage, Security, SchemaRegistry, Mirror, ShareGroups, Memory, Retention, Backup}
 }
 
 // AsNotice returns p as a notice, for a situation in which no client is affected and no data is at risk.
