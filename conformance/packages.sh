@@ -86,12 +86,13 @@ all_artifacts_exist() (
   done
 )
 
-check "the package managers are installed" need rpm unzip bwrap:bubblewrap systemd-analyze:systemd
+check "the package managers are installed" need rpm unzip ip:iproute2 bwrap:bubblewrap systemd-analyze:systemd
 check "the release tool packages gregor" package_gregor
 check "the checksums verify and list every file" checksums_verify "$PACKAGES/given/old"
 in_private_root deb "$PACKAGES/given"
 in_private_root rpm "$PACKAGES/given"
 in_private_root disks "$PACKAGES/given"
+in_private_root init "$PACKAGES/given"
 in_private_root archive "$PACKAGES/given"
 check "the release has the chart, the alert rules and the dashboard" chart_is_usable
 check "actionlint accepts the workflows" workflows_pass

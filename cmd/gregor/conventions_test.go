@@ -312,7 +312,7 @@ func TestStructuredOutputParses(t *testing.T) {
 		"cluster add-voter", "cluster drain", "cluster dynamic-voters", "cluster remove-voter", "tokens create", "tokens expire", "tokens list",
 		"tokens renew", "topics decide", "topics undelete", "transactions abort", "transactions describe", "cluster unregister", "log-dirs move",
 		"cluster undrain", "log-dirs rebalance", "topics undelete-records", "topics purge-records",
-		"cluster repair status", "cluster repair cancel", "cluster repair resume",
+		"users add-app", "cluster repair status", "cluster repair cancel", "cluster repair resume",
 		"mirror alter", "mirror create", "mirror delete", "mirror describe", "mirror failover", "mirror pause", "mirror promote",
 		"mirror drill", "mirror recover", "mirror resume", "mirror verify",
 	}
@@ -331,6 +331,9 @@ func TestStructuredOutputParses(t *testing.T) {
 		for _, format := range []string{"json", "jsonl", "yaml"} {
 			if strings.HasPrefix(name, "profiles") {
 				mustRun(t, "", "profiles add staging -b localhost --replace")
+			}
+			if name == "init" { // it never overwrites a folder
+				args = []string{name, "kafka1.example", "--dir", format}
 			}
 			if name == "support-bundle" { // the default name changes only once a second
 				args = []string{name, format + ".zip"}

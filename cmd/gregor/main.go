@@ -62,6 +62,7 @@ func rootCommandFor(args []string) *cobra.Command {
 func rootCommand() *cobra.Command {
 	return newRoot(
 		serveCommand(),
+		initCommand(),
 		runWithClusterCommand(),
 		launchCommand(),
 		topicsCommand(),
@@ -146,7 +147,7 @@ Troubleshooting:
 // groupCommands divides the list of commands in the help by task.
 func groupCommands(root *cobra.Command) {
 	for _, group := range []struct{ title, names string }{
-		{"Run a broker:", "serve run launch config"},
+		{"Run a broker:", "serve init run launch config"},
 		{"Topics, records and groups:", "topics produce consume keys groups schemas transactions console"},
 		{"Cluster administration:", "cluster configs apply export features log-dirs tier"},
 		{"Security:", "users acls tokens quotas certs"},

@@ -59,12 +59,12 @@ func TestScripts(t *testing.T) {
 	}
 	testscript.Run(t, testscript.Params{
 		Dir:   "testdata/script",
-		Setup: setup,
+		Setup: setUpScript,
 		Cmds:  map[string]func(*testscript.TestScript, bool, []string){"listening": listening, "http": httpGet, "flip": flip, "undecided": undecided, "joined": joined, "member": member, "capture": capture},
 	})
 }
 
-func setup(env *testscript.Env) error {
+func setUpScript(env *testscript.Env) error {
 	settings, _ := os.ReadFile(env.WorkDir + "/broker.settings") // few scripts have this file
 	b, err := gregor.Start(context.Background(), gregor.Options{
 		DataDir: env.WorkDir + "/broker", Listen: "127.0.0.1:0",

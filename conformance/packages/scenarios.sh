@@ -294,6 +294,68 @@ rpm_is_erased() {
   grep -x 'num.partitions=1 ' $config.rpmsave
 }
 
+# The address is not one of loopback, so that the node gets the listeners of a real machine.
+init_sets_up_node() {
+  ip address add 192.0.2.1/32 dev lo
+  gregor init 192.0.2.1 --backup /var/backups/gregor
+  sh gregor-cluster/node-192.0.2.1/install.sh
+  systemctl is-enabled gregor
+  unit_serves 1
+}
+
+# run_backup_unit runs the commands of gregor-backup.service as systemd would. The deb's service must be running.
+run_backup_unit() (
+  local file=/usr/lib/systemd/system/gregor-backup.service command
+  set -a
+  eval "$(sed -n 's/^Environment="\([A-Z_]*\)=\(.*\)"$/\1="\2"/p' $file)"
+  # shellcheck source=/dev/null
+  . "$(sed -n 's/^EnvironmentFile=//p' $file)"
+  while read -r command; do
+    setpriv --reuid gregor --regid gregor --clear-groups sh -c "$command" </dev/null
+  done < <(sed -n 's/^ExecStart=//p' $file)
+)
+
+timer_takes_backups() {
+  systemd-analyze verify /usr/lib/systemd/system/gregor-backup.{service,timer}
+  grep '^Wants=.*gregor-backup.timer' $unit
+  exec_unit &
+  broker=$!
+  trap 'kill "$broker"; wait "$broker"' EXIT
+  gregor health --wait --timeout 60s
+  run_backup_unit >backup.log 2>&1
+  grep 'is complete' backup.log
+  grep 'keeping 1 backup' backup.log
+  [ "$(grep -c warning backup.log)" = 0 ]
+}
+
+renewal_keeps_edits() {
+  edit_config
+  gregor init --renew
+  sh gregor-cluster/node-192.0.2.1/install.sh
+  cmp gregor-cluster/node-192.0.2.1/node.pem /etc/gregor/node.pem
+  grep -x 'num.partitions=1 ' $config
+  unit_serves 2
+}
+
+# install_is_rejected FOLDER PATTERN
+install_is_rejected() {
+  local before status=0
+  before=$(cat /etc/gregor/*.*)
+  sh "$1/install.sh" 2>rejected.log || status=$?
+  [ $status = 1 ]
+  grep "$2" rejected.log
+  [ "$(cat /etc/gregor/*.*)" = "$before" ]
+}
+
+wrong_folders_are_rejected() {
+  gregor init --add 192.0.2.2
+  install_is_rejected gregor-cluster/node-192.0.2.2 'this machine is node 1'
+  gregor init 192.0.2.1 --dir other
+  install_is_rejected other/node-192.0.2.1 'another certificate authority'
+  rm /etc/gregor/node.pem
+  install_is_rejected other/node-192.0.2.1 'has run on this machine'
+}
+
 archive_installs() {
   tar -xzf given/old/*.tar.gz
   install gregor_*/gregor /usr/bin/
@@ -341,6 +403,13 @@ disks)
     controller.quorum.voters=1@127.0.0.1:9093,2@127.0.0.2:9093,3@127.0.0.3:9093
   step "dynamic voters rejoin with a new disk, and form no new cluster" cluster_outlives_disks dynamic \
     controller.quorum.bootstrap.servers=127.0.0.1:9093,127.0.0.2:9093,127.0.0.3:9093
+  ;;
+init)
+  step "the deb installs" deb_installs
+  step "the folder of gregor init sets up the service" init_sets_up_node
+  step "the timer's commands take a backup without a warning" timer_takes_backups
+  step "a renewal replaces only the certificate" renewal_keeps_edits
+  step "the folder of another node or cluster changes nothing" wrong_folders_are_rejected
   ;;
 archive)
   step "has the binary, licenses and completions" archive_installs

@@ -174,7 +174,7 @@ func startOnce(ctx context.Context, o Options) (*Broker, error) {
 	began := time.Now()
 	b := &Broker{began: began, logger: loglevel.Wrap(o.Logger), env: o.Env.Complete(), presetID: o.ClusterID, process: o.Process, done: make(chan struct{})}
 	var err error
-	if b.firstUsers, err = firstusers.Parse(o.AddSCRAM); err != nil {
+	if b.firstUsers, err = firstusers.Parse(o.AddSCRAM, o.Config); err != nil {
 		return nil, err
 	}
 	b.channels = channels.New(b.env, b.logger, &b.started)

@@ -4,6 +4,7 @@
 //	admin           administers gregor or Kafka, produces and consumes; cmd/gregor has only the flags
 //	kafkatools      the tools that have Kafka's names
 //	console         the web console
+//	setup           writes the files of a secure cluster, for gregor init
 //	launcher        runs the nodes of a test as child processes, for the libraries in packages/ and gregor run
 //	testcluster     the ports, listeners, users and settings of a test's cluster
 //	schemas         a client for any schema registry

@@ -73,9 +73,9 @@ type Repository struct {
 
 // Open returns a repository, without reading or writing it. The caller must close it.
 func Open(o Options) (*Repository, error) {
-	place, err := parseURL(o.URL)
+	place, err := ParseURL(o.URL)
 	if err != nil {
-		return nil, fmt.Errorf("invalid backup URL: %w", err)
+		return nil, err
 	}
 	if o.FS == nil {
 		o.FS = vfs.OS
@@ -96,12 +96,17 @@ func Open(o Options) (*Repository, error) {
 	return r, nil
 }
 
-func parseURL(text string) (*config.Tier, error) {
+// ParseURL returns the place that a URL or the path of a folder names.
+func ParseURL(text string) (*config.Tier, error) {
 	scheme, _, found := strings.Cut(text, ":")
 	if !found || len(scheme) == 1 || strings.ContainsAny(scheme, `/\`) { // a path, possibly with a drive letter
 		text = "file:" + url.PathEscape(text)
 	}
-	return config.ParseTierURL(text)
+	place, err := config.ParseTierURL(text)
+	if err != nil {
+		return nil, fmt.Errorf("invalid backup URL: %w", err)
+	}
+	return place, nil
 }
 
 func (r *Repository) addKey(path string, readFile func(string) ([]byte, error)) error {

@@ -2,8 +2,6 @@ package envconfig
 
 import (
 	"cmp"
-	"encoding/base64"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -176,13 +174,11 @@ func (t *translation) addSCRAM(mechanism string, users ...user) {
 		if !ok || u.password == "" {
 			continue
 		}
-		salt := scram.NewSalt()
-		salted, err := m.Salt(security.Hide(u.password), salt, scram.IterationsMin)
+		text, err := scram.FormatUser(m, u.name, security.Hide(u.password))
 		if err != nil {
 			t.fail(u.source, "%v", err)
 			continue
 		}
-		encode := base64.StdEncoding.EncodeToString
-		t.AddSCRAM = append(t.AddSCRAM, fmt.Sprintf("%s=[name=%s,salt=%s,saltedpassword=%s]", m, u.name, encode(salt), encode(salted)))
+		t.AddSCRAM = append(t.AddSCRAM, text)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/broker/component"
 	"github.com/gregor-kafka/gregor/internal/broker/member"
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/config/mode"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -47,12 +48,20 @@ type Options struct {
 }
 
 // Parse reads users in the syntax of kafka-storage format --add-scram.
-func Parse(list []string) (*Users, error) {
+func Parse(list []string, c *config.Broker) (*Users, error) {
 	f := new(Users)
 	for i, text := range list {
 		u, err := scram.ParseUser(text)
 		if err != nil {
 			return nil, fmt.Errorf("--add-scram number %d: %w", i+1, err)
+		}
+		f.list = append(f.list, u)
+	}
+	const key = "gregor.add.scram"
+	if text := c.String(key); text != "" {
+		u, err := scram.ParseUser(text)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", key, err)
 		}
 		f.list = append(f.list, u)
 	}

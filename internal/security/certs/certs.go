@@ -1,5 +1,5 @@
-// Package certs creates a certificate authority (CA) and certificates, for `gregor certs` and for tests. Keys are ECDSA
-// P-256.
+// Package certs creates a certificate authority (CA) and certificates, for `gregor init`, `gregor certs` and tests.
+// Keys are ECDSA P-256.
 package certs
 
 import (
@@ -50,6 +50,12 @@ func parseCA(certPEM, keyPEM []byte) (*CA, error) {
 
 // CertPEM returns the CA's certificate, for use in a truststore.
 func (ca *CA) CertPEM() []byte { return ca.certPEM }
+
+// KeyPEM returns the CA's private key.
+func (ca *CA) KeyPEM() []byte { return ca.keyPEM }
+
+// NotAfter returns the end of the CA's validity, which also ends that of its certificates.
+func (ca *CA) NotAfter() time.Time { return ca.cert.NotAfter }
 
 // A Leaf describes a certificate that is valid for both server and client authentication.
 type Leaf struct {

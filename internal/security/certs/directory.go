@@ -98,20 +98,25 @@ func verifyLeaf(dir, name string, text []byte) (*x509.Certificate, error) {
 // write.
 func authorityIn(dir string) (*CA, []file, error) {
 	certPath, keyPath := filepath.Join(dir, CAFile), filepath.Join(dir, CAKeyFile)
-	cert, err := textfile.ReadFile(certPath)
-	if errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(certPath); errors.Is(err, fs.ErrNotExist) {
 		ca, err := NewCA("gregor trial authority")
 		if err != nil {
 			return nil, nil, err
 		}
 		return ca, []file{{keyPath, ca.keyPEM}, {certPath, ca.certPEM}}, nil
 	}
-	key, keyErr := textfile.ReadFile(keyPath)
-	if err := errors.Join(err, keyErr); err != nil {
-		return nil, nil, err
-	}
-	ca, err := parseCA(cert, key)
+	ca, err := LoadCA(dir)
 	return ca, nil, err
+}
+
+// LoadCA reads the CA in a certificate directory.
+func LoadCA(dir string) (*CA, error) {
+	cert, certErr := textfile.ReadFile(filepath.Join(dir, CAFile))
+	key, keyErr := textfile.ReadFile(filepath.Join(dir, CAKeyFile))
+	if err := errors.Join(certErr, keyErr); err != nil {
+		return nil, err
+	}
+	return parseCA(cert, key)
 }
 
 func createAll(files []file) error {

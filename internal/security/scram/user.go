@@ -20,6 +20,17 @@ type User struct {
 	Credential
 }
 
+// FormatUser returns an argument for ParseUser that has the salted password, and not the password itself.
+func FormatUser(m Mechanism, name string, password security.Secret) (string, error) {
+	salt := NewSalt()
+	salted, err := m.Salt(password, salt, IterationsMin)
+	if err != nil {
+		return "", err
+	}
+	encode := base64.StdEncoding.EncodeToString
+	return fmt.Sprintf("%s=[name=%s,salt=%s,saltedpassword=%s]", m, name, encode(salt), encode(salted)), nil
+}
+
 // ParseUser parses an argument of kafka-storage format --add-scram, such as SCRAM-SHA-256=[name=alice,password=secret].
 // As in Kafka, values may be quoted. Unlike in Kafka, a quoted value can contain commas. Errors never quote the input,
 // because any part of it could belong to a password. (Kafka class ScramParser.)

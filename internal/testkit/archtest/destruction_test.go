@@ -23,7 +23,7 @@ var destructiveOS = []string{"Remove", "RemoveAll", "Rename", "Truncate", "O_TRU
 // notDeciding are the packages that implement file systems and object stores, or that hold no data of a node.
 var notDeciding = []string{
 	"vfs", "internal/support/winfs", "internal/storage/objectstore", "internal/testkit", "internal/metadata/gen",
-	"internal/client/admin/profile", "internal/security/certs", "conformance", "bench", "examples", "tools",
+	"internal/client/admin/profile", "internal/client/setup", "internal/security/certs", "conformance", "bench", "examples", "tools",
 }
 
 // Every function that deletes, truncates or replaces a file or an object is listed with its reason.

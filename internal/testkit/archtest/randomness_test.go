@@ -42,6 +42,8 @@ var drawsFromProcess = map[string]string{
 	"bench/cluster.smallProperties":                            "the key pair of a benchmark's tier",
 	"bench/cluster.cluster.inflateTier":                        "segment IDs in a benchmark's data",
 	"internal/client/console.Console.NewLink":                  secret,
+	"internal/client/setup.Cluster.Create":                     secret,
+	"internal/client/admin.Client.AddApplication":              secret,
 	"internal/client/console.sessions.add":                     secret,
 	"internal/quorum/recoverer.NewAgent":                       secret,
 	"internal/quorum.Quorum.connect":                           "a process ID that is only compared, and must differ between copies with one seed",

@@ -133,14 +133,26 @@ func List(dir string) (list []Profile, _ error) {
 	return list, err
 }
 
+// CheckUnused returns an error unless Save can store a new profile of that name.
+func CheckUnused(dir, name string) error {
+	path, err := pathOf(dir, name)
+	if err != nil {
+		return err
+	}
+	if _, err := os.Stat(path); err == nil {
+		return fmt.Errorf("profile %q exists", name)
+	}
+	return nil
+}
+
 // Save stores a profile. It fails if one of that name exists, unless replace is set.
 func Save(dir string, p Profile, replace bool) error {
 	path, err := pathOf(dir, p.Name)
 	if err != nil {
 		return err
 	}
-	if _, err := os.Stat(path); err == nil && !replace {
-		return fmt.Errorf("profile %q exists; add --replace to overwrite it", p.Name)
+	if err := CheckUnused(dir, p.Name); err != nil && !replace {
+		return fmt.Errorf("%w; add --replace to overwrite it", err)
 	}
 	var text strings.Builder
 	text.WriteString(brokersKey + "=" + properties.Escape(strings.Join(p.Brokers, ",")) + "\n")
