@@ -73,6 +73,7 @@ If the old password has leaked, use --end-sessions. Setting the same password ag
 	add.Flags().Int32Var(&iterations, "iterations", 0, "SCRAM iteration count, from 4096 to 16384 (default: that of the old password, or 4096)")
 	add.Flags().BoolVar(&endSessions, "end-sessions", false, "close the connections of the old password at once, and remove the user's delegation tokens")
 	addUsersAddApp(f)
+	addUsersDisconnect(f)
 	remove := f.add(&cobra.Command{
 		Use: "remove USER", Short: "Remove a user, close its connections and remove its delegation tokens; its ACLs remain", Args: cobra.ExactArgs(1),
 		Example: "  gregor users remove alice",

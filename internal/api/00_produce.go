@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/api/silentnode"
 	"github.com/gregor-kafka/gregor/internal/api/spool"
+	"github.com/gregor-kafka/gregor/internal/api/usage"
 	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
@@ -294,6 +295,7 @@ func (p *produceWork) partition(i int32, field []byte, w *wire.Response) {
 		p.writeError(w, i, err)
 		return
 	}
+	usageOf(p.r).Use(usage.Write, to.partition.ID().Topic, size)
 	if info.Converted {
 		p.conversions++
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/api/usage"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/replica"
@@ -170,6 +171,7 @@ func (f *fetchWork) writeOldFound(w *wire.Response, p *replica.FetchPartition, s
 func (f *fetchWork) countBytesOut(p *replica.FetchPartition, size int) {
 	if f.follower.ID < 0 {
 		p.Partition().Stats().Add(replica.BytesOut, size)
+		usageOf(f.output.r).Use(usage.Read, p.Partition().ID().Topic, size)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-kafka/gregor/internal/api/usage"
 	"github.com/gregor-kafka/gregor/internal/coordinator/share"
 	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/replica"
@@ -199,6 +200,9 @@ func (q *shareWork) writeFetched(session *share.Session, r *shareResult) {
 		q.writeOutcome(r, commitlog.ErrStorage, 0)
 	} else if len(p.Acquired) > 0 {
 		p.Source().Stats().Add(replica.BytesOut, p.Records.Size())
+	}
+	if source := p.Source(); source != nil && p.Err == nil {
+		usageOf(q.r).Use(usage.Read, source.ID().Topic, p.Records.Size())
 	}
 	w.Buf = wire.AppendArrayLen(w.Buf, len(p.Acquired), true)
 	for _, a := range p.Acquired {

@@ -43,6 +43,8 @@ func clusterCalls() []clusterCall {
 		{tag: extension.HoldsTag, needs: perRequest, serve: withJSON((*Server).serveHolds), command: true},
 		{tag: extension.EraseKeyTag, needs: perRequest, serve: withJSON((*Server).serveEraseKey), command: true},
 		{tag: extension.BackupReportTag, needs: acl.Describe, serve: withJSON((*Server).serveBackupReport), command: true},
+		{tag: extension.ClientsTag, needs: acl.Describe, serve: withJSON((*Server).serveClients)},
+		{tag: extension.DisconnectTag, needs: acl.Alter, serve: withJSON((*Server).serveDisconnect), command: true},
 		{tag: extension.DiagnosticsTag, needs: perRequest, serve: (*Server).serveDiagnostics, onController: true},
 		{tag: extension.ReadableSubjectsTag, needs: perRequest, serve: (*Server).serveReadableSubjects},
 		{tag: extension.GroupViewTag, needs: acl.ClusterAction, serve: (*Server).serveGroupView},

@@ -55,5 +55,6 @@
 //	inspect             collects a leader's description of one partition or record
 //	silentnode          decides which clients are prompted to leave a silent broker
 //	spool               keeps the records of a Produce request on a disk if they do not fit into memory
+//	usage               remembers the clients and their topics
 //	apitest, oversized  requests for tests
 package api

@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/api/inspect"
 	"github.com/gregor-kafka/gregor/internal/api/silentnode"
+	"github.com/gregor-kafka/gregor/internal/api/usage"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/config/mode"
 	"github.com/gregor-kafka/gregor/internal/controller"
@@ -107,6 +109,9 @@ type Deps struct {
 
 	// TelemetryMemory limits the series that clients push; 0 means no limit.
 	TelemetryMemory int64
+
+	// ClientsMemory limits the list of clients; 0 means usage.DefaultMemory.
+	ClientsMemory int64
 
 	Quotas      *quota.Manager                                                        // nil disables quotas
 	LookupNetIP func(ctx context.Context, network, host string) ([]netip.Addr, error) // if nil, no host name resolves
@@ -205,6 +210,7 @@ type Server struct {
 
 	firstBatches dueFirstBatches
 	oldClients   oldClients
+	clients      *usage.Registry
 	conversions  *conversions
 	listings     *listingCache  // allocated separately, so that its timer does not keep a stopped broker in memory
 	pool         *parallel.Pool // runs the items of one request concurrently
@@ -249,6 +255,7 @@ func newServer(d Deps, forControllers bool) *Server {
 	}
 	s := &Server{Deps: d, forControllers: forControllers, fetchMaxBytes: d.Config().Int("fetch.max.bytes"), conversions: newConversions()}
 	s.listings = &listingCache{}
+	s.clients = usage.NewRegistry(cmp.Or(d.ClientsMemory, usage.DefaultMemory))
 	s.pool, s.widePool = parallel.NewPool(), parallel.NewWidePool()
 	s.setMemory(0, 0)
 	if d.FollowMemory != nil {
@@ -300,6 +307,7 @@ func (s *Server) Handle(ctx context.Context, r *Request, w *wire.Response) error
 			return err
 		}
 	}
+	s.noteClient(r)
 	r.Worked, r.Cost = 0, 0
 	if !s.forControllers { // controller listeners apply quotas only to requests in envelopes
 		r.Account = s.Quotas.Begin(r.Account, r.Caller.Principal, r.ClientID, r.Received)

@@ -82,6 +82,7 @@ func (b *Broker) newAPI() *api.Server {
 		NodeProblems: b.recovery.Agent.NodeProblems,
 		Problems:     func() []problem.Problem { return b.health().Problems }, Service: b.service,
 		TelemetryMemory: budget.TelemetryShare.Of(b.pools.Heap()),
+		ClientsMemory:   budget.ClientsShare.Of(b.pools.Heap()),
 
 		NodePassword: b.channels.NodePassword,
 

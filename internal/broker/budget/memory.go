@@ -6,6 +6,7 @@ import (
 	"math/bits"
 
 	"github.com/gregor-kafka/gregor/internal/api"
+	"github.com/gregor-kafka/gregor/internal/api/usage"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/quota"
@@ -42,6 +43,9 @@ var (
 	TierCacheShare       = Share{8, 6 * mebibyte, remote.DefaultCacheSize, remote.DefaultCacheSize} // downloads add half
 	TierUploadsShare     = Share{16, 4 * mebibyte, 0, 0}
 )
+
+// ClientsShare limits the list of gregor clients.
+var ClientsShare = Share{128, 256 << 10, usage.DefaultMemory, usage.DefaultMemory}
 
 // Optional features add these shares. The work of the schema registry has the limit of one request.
 var (

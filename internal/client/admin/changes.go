@@ -24,13 +24,21 @@ type Change struct {
 	Resource string  `json:"resource"`
 	Old      *string `json:"old"` // nil if the resource does not exist yet
 	New      *string `json:"new"` // nil if the resource is deleted
+
+	UsedBy string `json:"usedBy,omitempty"` // lines about the clients that a deletion affects
 }
 
 func deletion(resource, old string) Change { return Change{Resource: resource, Old: &old} }
 
+func (c Change) usedBy(by UsedBy) Change {
+	c.UsedBy = by.String()
+	return c
+}
+
 // PreviewDeleteTopics returns what DeleteTopics would delete.
 func (c *Client) PreviewDeleteTopics(ctx context.Context, names ...string) (list []Change, _ error) {
 	topics, err := c.DescribeTopics(ctx, names...)
+	usage := c.LoadUsage(ctx)
 	for _, t := range topics {
 		if rejection := checkUnprotected(&t); rejection != nil {
 			err = errors.Join(err, rejection)
@@ -46,7 +54,7 @@ func (c *Client) PreviewDeleteTopics(ctx context.Context, names ...string) (list
 		if known {
 			old += ", up to " + human.Count(records, "record")
 		}
-		list = append(list, deletion("topic "+t.Name, old))
+		list = append(list, deletion("topic "+t.Name, old).usedBy(usage.OfTopic(t.Name)))
 	}
 	return list, err
 }
@@ -116,9 +124,10 @@ func (c *Client) PreviewRemoveACLs(ctx context.Context, bindings []acl.Binding) 
 	if err != nil {
 		return nil, err
 	}
+	usage := c.LoadUsage(ctx)
 	for _, b := range bindings {
 		if slices.Contains(all, b) {
-			list = append(list, deletion("ACL", b.String()))
+			list = append(list, deletion("ACL", b.String()).usedBy(usage.OfACL(b)))
 		} else {
 			err = errors.Join(err, aclError(b, errNoACL))
 		}
@@ -148,6 +157,7 @@ func (c *Client) PreviewRemoveUser(ctx context.Context, user string, mechanisms 
 	if list == nil {
 		return nil, noCredentialError(user, mechanisms)
 	}
+	list[0] = list[0].usedBy(c.LoadUsage(ctx).OfUser(user))
 	return list, nil
 }
 
@@ -161,7 +171,7 @@ func (c *Client) PreviewExpireToken(ctx context.Context, id string, period time.
 	if expiry.After(t.MaxTimestamp) {
 		expiry = t.MaxTimestamp
 	}
-	return []Change{{"expiry of token " + id, new(t.ExpiryTimestamp.Format(time.RFC3339)), new(expiry.Format(time.RFC3339))}}, nil
+	return []Change{{Resource: "expiry of token " + id, Old: new(t.ExpiryTimestamp.Format(time.RFC3339)), New: new(expiry.Format(time.RFC3339))}}, nil
 }
 
 // PreviewAbortTransaction returns the transaction that AbortTransaction would abort.
@@ -170,5 +180,5 @@ func (c *Client) PreviewAbortTransaction(ctx context.Context, p topic.Partition,
 	if err != nil {
 		return nil, err
 	}
-	return []Change{{fmt.Sprintf("transaction of producer %d in %v at offset %d", h.ProducerID, p, firstOffset), new("open"), new("aborted")}}, nil
+	return []Change{{Resource: fmt.Sprintf("transaction of producer %d in %v at offset %d", h.ProducerID, p, firstOffset), Old: new("open"), New: new("aborted")}}, nil
 }

@@ -165,14 +165,14 @@ func (c *Client) PlanQuotas(ctx context.Context, entity QuotaEntity, set []Quota
 	plan := &QuotaPlan{entity: entity}
 	for _, v := range set {
 		plan.ops = append(plan.ops, kmsg.AlterClientQuotasRequestEntryOp{Key: v.Key, Value: v.Value})
-		plan.Changes = append(plan.Changes, Change{entity.String() + " " + v.Key, old(v.Key), new(v.Text())})
+		plan.Changes = append(plan.Changes, Change{Resource: entity.String() + " " + v.Key, Old: old(v.Key), New: new(v.Text())})
 	}
 	for _, key := range remove {
 		if old(key) == nil {
 			return nil, AbsentError(fmt.Sprintf("%v has no quota %q", entity, key))
 		}
 		plan.ops = append(plan.ops, kmsg.AlterClientQuotasRequestEntryOp{Key: key, Remove: true})
-		plan.Changes = append(plan.Changes, Change{entity.String() + " " + key, old(key), nil})
+		plan.Changes = append(plan.Changes, Change{Resource: entity.String() + " " + key, Old: old(key)})
 	}
 	return plan, c.alterQuotas(ctx, plan, true)
 }

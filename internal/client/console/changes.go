@@ -37,6 +37,7 @@ func changeRoutes() (routes []route) {
 		{path: "alter-broker", section: "./", verb: "Alter broker configs", form: alterBrokerForm, plan: planAlterBroker, help: addChosenConfig, parents: parentsOfBroker},
 		{path: "set-user", section: "users", verb: "Set password", form: setUserForm, plan: planSetUser},
 		{path: "remove-user", section: "users", verb: "Remove user", form: removeUserForm, plan: planRemoveUser, destructive: true},
+		{path: "disconnect-user", section: "clients", verb: "Disconnect user", form: disconnectUserForm, plan: planDisconnectUser},
 		{path: "add-acl", section: "acls", verb: "Add ACLs", form: aclForm, plan: planAddACLs},
 		{path: "remove-acl", section: "acls", verb: "Remove ACLs", form: aclForm, plan: planRemoveACLs, destructive: true},
 		{path: "set-quota", section: "quotas", verb: "Change quotas", form: quotaForm, plan: planQuotas},

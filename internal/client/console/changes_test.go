@@ -150,7 +150,8 @@ func (f *fixture) changeState() string {
 	f.must(err)
 	subjects, err := f.admin.Registry().Summaries(f.Context(), []string{"events-value"})
 	f.must(err)
-	state, err := json.Marshal([]any{subjects, topics, group, acls, quotas, groups, users, configs})
+	disconnections := strings.Count(f.brokerLog.String(), "user disconnected")
+	state, err := json.Marshal([]any{subjects, topics, group, acls, quotas, groups, users, configs, disconnections})
 	f.must(err)
 	return string(state)
 }
@@ -214,6 +215,7 @@ func (f *fixture) changeSamples() []changeSample {
 		{"delete-group?id=obsolete", nil},
 		{"alter-broker?id=1", changeFields("configs", "log.cleaner.backoff.ms=2000")},
 		{"set-user", changeFields("user", "alice", "password", "secret", "repeat", "secret")},
+		{"disconnect-user", changeFields("user", "retired")},
 		{"remove-user", changeFields("user", "retired")},
 		{"delete-topic?name=orders", changeFields("confirm", "orders")},
 	}

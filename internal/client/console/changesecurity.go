@@ -109,7 +109,9 @@ func planRemoveACLs(r *request, in changeInput, _ any) (*changePlan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return aclPlan(r, list, changes, false), nil
+	plan := aclPlan(r, list, changes, false)
+	plan.moveClientsToFacts(changes)
+	return plan, nil
 }
 
 // aclPlan plans to add or remove bindings that differ only in their operations.

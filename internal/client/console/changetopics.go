@@ -230,6 +230,7 @@ func planDeleteTopic(r *request, in changeInput, earlier any) (*changePlan, erro
 	for _, c := range contents {
 		plan.Facts = append(plan.Facts, changeFact{Name: "Contents", Value: *c.Old})
 	}
+	plan.moveClientsToFacts(contents)
 	plan.addReaders(r, t.Name)
 	if topic.IsBrokerState(t.Name) {
 		plan.Warnings = append(plan.Warnings, "The brokers store their own state in this topic.")

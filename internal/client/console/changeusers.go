@@ -168,6 +168,7 @@ func planRemoveUser(r *request, in changeInput, _ any) (*changePlan, error) {
 			return changeResult{fmt.Sprintf("Removed %s of user %s.", plural(int64(len(removed)), "credential"), u.name), "users", "Open the users"}, err
 		},
 	}
+	plan.moveClientsToFacts(changes)
 	if warning := r.client.LastUserWarning(r.ctx, u.name, u.mechanisms); warning != "" {
 		plan.Warnings = append(plan.Warnings, warning)
 	}

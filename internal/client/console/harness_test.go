@@ -20,6 +20,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregor-kafka/gregor"
 	"github.com/gregor-kafka/gregor/gregortest"
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
@@ -40,6 +41,8 @@ type fixture struct {
 	cookie  *http.Cookie
 	log     cluster.Log // of the console
 
+	brokerLog cluster.Log // only in withConsole
+
 	via func(*http.Request) *http.Request // if set, changes each request, as a network or a proxy would
 }
 
@@ -54,7 +57,10 @@ func withConsole(t *testing.T, nodes int, settings string, test func(*fixture)) 
 				options[len(options)-1] = schemaregistry.Listen(address)
 			}
 		}
-		f := &fixture{T: t, cluster: gregortest.NewCluster(t, nodes, options...)}
+		f := &fixture{T: t}
+		f.cluster = gregortest.NewCluster(t, nodes, append(options, func(o *gregor.Options) {
+			o.Logger = slog.New(slog.NewMultiHandler(o.Logger.Handler(), slog.NewTextHandler(&f.brokerLog, nil)))
+		})...)
 		f.brokers = admin.Brokers{Addresses: f.cluster.Addrs(), Dial: f.cluster.Dial}
 		f.admin = admin.NewClient(f.client())
 		f.open(func(*Options) {})

@@ -53,6 +53,7 @@ func routeProbes() map[string][]routeProbe {
 		"groups":         {{markers: "group"}},
 		"group":          {{query: "id=readers", markers: "client topic"}},
 		"transactions":   {{markers: "transaction"}},
+		"clients":        {{markers: "client topic"}},
 		"acls":           {{markers: "principal"}},
 		"users":          {{markers: "user"}},
 		"quotas":         {{markers: "quota"}},
@@ -68,21 +69,22 @@ func routeProbes() map[string][]routeProbe {
 		"download": {{query: "topic=orders", markers: "key value header", formats: "jsonl csv"}},
 		"record":   {{query: record, markers: "key value header"}, {query: record + "&raw=value", markers: "value", formats: "html"}},
 
-		"add-acl":        {{form: binding}},
-		"remove-acl":     {{form: binding}},
-		"create-topic":   {{form: "name=created"}},
-		"alter-topic":    {{query: "name=orders", form: "configs=gregor.compaction.strategy.header%3Dother"}},
-		"delete-topic":   {{query: "name=spare", form: "confirm=spare"}},
-		"undelete-topic": {{query: "name=gone", form: "as=gone"}},
-		"produce":        {{query: "topic=orders", form: "key=k&value=new"}},
-		"replay":         {{query: record, form: "timestamp=now"}},
-		"reset-offsets":  {{query: "id=stopped", form: "to=earliest"}},
-		"purge-topic":    {{query: "name=full", form: "confirm=full"}},
-		"delete-group":   {{query: "id=obsolete", form: "preview=true"}},
-		"alter-broker":   {{query: "id=1", form: "configs=log.cleaner.backoff.ms%3D12345"}},
-		"set-user":       {{form: "user=carol&password=secret&repeat=secret"}},
-		"remove-user":    {{form: "user=retired"}},
-		"set-quota":      {{form: "user=bob&producer_byte_rate=1000000"}},
+		"add-acl":         {{form: binding}},
+		"remove-acl":      {{form: binding}},
+		"create-topic":    {{form: "name=created"}},
+		"alter-topic":     {{query: "name=orders", form: "configs=gregor.compaction.strategy.header%3Dother"}},
+		"delete-topic":    {{query: "name=spare", form: "confirm=spare"}},
+		"undelete-topic":  {{query: "name=gone", form: "as=gone"}},
+		"produce":         {{query: "topic=orders", form: "key=k&value=new"}},
+		"replay":          {{query: record, form: "timestamp=now"}},
+		"reset-offsets":   {{query: "id=stopped", form: "to=earliest"}},
+		"purge-topic":     {{query: "name=full", form: "confirm=full"}},
+		"delete-group":    {{query: "id=obsolete", form: "preview=true"}},
+		"alter-broker":    {{query: "id=1", form: "configs=log.cleaner.backoff.ms%3D12345"}},
+		"set-user":        {{form: "user=carol&password=secret&repeat=secret"}},
+		"disconnect-user": {{form: "user=retired"}},
+		"remove-user":     {{form: "user=retired"}},
+		"set-quota":       {{form: "user=bob&producer_byte_rate=1000000"}},
 
 		"register-schema":   {{form: `subject=full-key&schema="string"`}, {query: "name=private-value", markers: "schema", form: `type=json&schema={}`}},
 		"delete-schema":     {{query: "name=full-value", form: "version=1"}},
@@ -235,6 +237,7 @@ func (f *brokerFixture) clusterState() string {
 	add(adm.ListGroups(ctx))
 	add(f.admin.ListUsers(ctx))
 	add(f.admin.ListConfigs(ctx, admin.BrokerConfigs))
+	add(strings.Count(f.nodes.Captured.String(), "user disconnected"), nil)
 	subjects, err := f.admin.Registry().Subjects(ctx, true)
 	f.must(err)
 	add(f.admin.Registry().Summaries(ctx, subjects))

@@ -74,7 +74,7 @@ var ErrSessionExpired = errors.New("the SASL session expired and the client did 
 
 // admit authenticates the client and counts the result.
 func (c *Conn) admit() error {
-	c.req.Caller = security.Caller{Principal: security.Anonymous, Addr: c.addr}
+	c.setCaller(security.Caller{Principal: security.Anonymous, Addr: c.addr})
 	if c.security == nil {
 		return nil
 	}
@@ -161,7 +161,7 @@ func (c *Conn) step(frame []byte) (Step, error) {
 		c.recordAuthFailure(step.Rejected)
 	}
 	if step.Caller != nil {
-		c.req.Caller = *step.Caller
+		c.setCaller(*step.Caller)
 		c.credential.group = step.Group
 	}
 	if step.Final {

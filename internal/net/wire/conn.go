@@ -15,6 +15,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/support/metrics"
 	"github.com/gregor-kafka/gregor/internal/support/neterr"
+	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
 // deferredMax is how many responses a connection may queue before it stops reading requests.
@@ -51,7 +52,7 @@ type Conn struct {
 	out         Response
 	req         Request
 	reserved    reservation
-	state       any    // see SetState
+	state       State  // see SetState
 	client      string // the last client ID, cached to avoid an allocation per request
 	unpipelined int    // consecutive requests that the client did not pipeline
 
@@ -60,12 +61,13 @@ type Conn struct {
 	done   chan struct{}  // closed by the responder when it ends
 
 	software    atomic.Pointer[Software]
-	pinned      atomic.Bool // see Request.Pin
-	application atomic.Bool // see Request.MarkApplication
-	node        atomic.Bool // see Config.IsNode
-	cost        int64       // the fixed memory, or 0 once displaced; guarded by Server.mu
-	number      int64       // sequence number of the accept; set before the connection is served
-	displaced   bool        // closed to make room for another connection; guarded by Server.mu
+	principal   atomic.Pointer[security.Principal] // that of req.Caller, for other goroutines
+	pinned      atomic.Bool                        // see Request.Pin
+	application atomic.Bool                        // see Request.MarkApplication
+	node        atomic.Bool                        // see Config.IsNode
+	cost        int64                              // the fixed memory, or 0 once displaced; guarded by Server.mu
+	number      int64                              // sequence number of the accept; set before the connection is served
+	displaced   bool                               // closed to make room for another connection; guarded by Server.mu
 
 	// Read by the reaper: the tick of the last read, whether a request is being handled, and whether a long frame is
 	// being read.
@@ -89,6 +91,24 @@ func (c *Conn) RemoteAddr() net.Addr { return c.nc.RemoteAddr() }
 // Context returns a context that is canceled when the connection ends.
 func (c *Conn) Context() context.Context { return c.ctx }
 
+// IsNode reports whether the connection is that of another node; see Config.IsNode.
+func (c *Conn) IsNode() bool { return c.node.Load() }
+
+// setCaller sets the caller of the following requests.
+func (c *Conn) setCaller(caller security.Caller) {
+	c.req.Caller = caller
+	c.principal.Store(&caller.Principal)
+}
+
+// DisconnectUser closes a user's connections to the same server and returns their number. It leaves c open, and the
+// connections of nodes.
+func (c *Conn) DisconnectUser(user security.Principal) (closed int) {
+	return c.server.disconnect(func(other *Conn) bool {
+		p := other.principal.Load()
+		return p != nil && *p == user && other != c && !other.IsNode()
+	})
+}
+
 // clientTextMax limits the length in bytes of texts that clients choose and that the broker keeps for its metrics.
 const clientTextMax = 100
 
@@ -110,11 +130,17 @@ func (c *Conn) Software() Software {
 	return Software{}
 }
 
+// A State is what a Handler remembers about a connection.
+type State interface {
+	// Closed is called after the last request.
+	Closed()
+}
+
 // SetState stores the Handler's state of the connection. Like State, it may be called only from Handler.Handle.
-func (c *Conn) SetState(state any) { c.state = state }
+func (c *Conn) SetState(state State) { c.state = state }
 
 // State returns the value of the last SetState, or nil.
-func (c *Conn) State() any { return c.state }
+func (c *Conn) State() State { return c.state }
 
 // serve runs until the connection ends.
 func (c *Conn) serve() {
@@ -138,6 +164,9 @@ func (c *Conn) serve() {
 	c.cancel()
 	c.stream.Close()
 	c.leaveGroup()
+	if c.state != nil {
+		c.state.Closed()
+	}
 	c.endFrame()
 	c.in.release()
 	c.out.release()

@@ -437,16 +437,20 @@ func (s *Server) Shutdown(ctx context.Context) error {
 
 // DisconnectAll resets all open connections, cancels their requests, and returns their number. The server continues to accept
 // new connections.
-func (s *Server) DisconnectAll() (closed int) { return s.disconnect(true) }
+func (s *Server) DisconnectAll() (closed int) {
+	return s.disconnect(func(*Conn) bool { return true })
+}
 
 // DisconnectUnpinned is like DisconnectAll, but leaves the connections open on which Request.Pin was called.
-func (s *Server) DisconnectUnpinned() (closed int) { return s.disconnect(false) }
+func (s *Server) DisconnectUnpinned() (closed int) {
+	return s.disconnect(func(c *Conn) bool { return !c.pinned.Load() })
+}
 
-func (s *Server) disconnect(pinnedToo bool) (closed int) {
+func (s *Server) disconnect(selects func(*Conn) bool) (closed int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.mu.conns {
-		if c.pinned.Load() && !pinnedToo {
+		if !selects(c) {
 			continue
 		}
 		if c.reset() {

@@ -46,7 +46,9 @@ func (c *Conn) handshake(t *transport) error {
 	}
 	c.stream, c.tls = stream, t
 	if !c.security.Protocol.SASL() {
-		c.req.Caller.Principal, err = with.Principal(stream.ConnectionState())
+		caller := c.req.Caller
+		caller.Principal, err = with.Principal(stream.ConnectionState())
+		c.setCaller(caller)
 	}
 	return err
 }

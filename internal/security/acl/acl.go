@@ -132,7 +132,8 @@ type Pattern struct {
 	Name string
 }
 
-func (p Pattern) covers(name string) bool {
+// Covers reports whether the pattern selects a resource of its type.
+func (p Pattern) Covers(name string) bool {
 	if p.Kind == Prefixed {
 		return strings.HasPrefix(name, p.Name)
 	}
@@ -218,7 +219,7 @@ func (f *Filter) Exact() (b Binding, ok bool) {
 // Selects reports whether the filter matches a binding.
 func (f *Filter) Selects(b *Binding) bool {
 	is := func(want *string, text string) bool { return want == nil || *want == text }
-	named := is(f.Name, b.Name) && (f.Kind == Match || among(f.Kind, b.Kind)) || f.Kind == Match && b.covers(*f.Name)
+	named := is(f.Name, b.Name) && (f.Kind == Match || among(f.Kind, b.Kind)) || f.Kind == Match && b.Covers(*f.Name)
 	return named && among(f.Type, b.Type) && is(f.Principal, string(b.Principal)) && is(f.Host, b.Host) &&
 		among(f.Operation, b.Operation) && among(f.Permission, b.Permission)
 }

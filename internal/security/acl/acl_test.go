@@ -37,7 +37,7 @@ var (
 func naive(list []Binding, c *security.Caller, a Action, everyone bool) bool {
 	allowed, guarded := false, false
 	for _, b := range list {
-		if b.Type != a.Type || !b.covers(a.Name) {
+		if b.Type != a.Type || !b.Covers(a.Name) {
 			continue
 		}
 		guarded = true

@@ -78,6 +78,7 @@ type planner struct {
 
 	applied map[string]bool // the items that startups have applied; nil unless this is one
 	grants  []grant
+	clients *admin.Usage // nil until usage has loaded it
 }
 
 // NewPlan compares a cluster with a file, and has the cluster validate the changes. It reads only the sections that the
@@ -138,6 +139,21 @@ func (p *planner) prunes(kind Kind) bool {
 // prune adds a step that deletes one item.
 func (p *planner) prune(kind Kind, name, detail string, run func(context.Context) error) {
 	p.deletions = append(p.deletions, simpleStep(run, &Change{Action: Delete, Kind: kind, Name: name, Detail: detail}))
+}
+
+func (p *planner) usage(ctx context.Context) admin.Usage {
+	if p.clients == nil {
+		p.clients = new(p.client.LoadUsage(ctx))
+	}
+	return *p.clients
+}
+
+// warnOfUse names the clients of an item that is pruned.
+func (p *planner) warnOfUse(by admin.UsedBy) {
+	warning := by.Summary + " " + strings.Join(by.Details, "; ")
+	if by.Found && !slices.Contains(p.plan.Warnings, warning) { // a user can have two credentials
+		p.plan.Warnings = append(p.plan.Warnings, warning)
+	}
 }
 
 // rejected records err as a mistake on a line of the file if the cluster has rejected the change. If the cluster has not

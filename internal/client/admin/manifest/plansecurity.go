@@ -102,6 +102,7 @@ func (p *planner) pruneCredential(ctx context.Context, user string, m scram.Mech
 		return
 	}
 	p.prune(Users, user, m.String(), remove)
+	p.warnOfUse(p.usage(ctx).OfUser(user))
 }
 
 // storedPasswords returns the credentials that a user has in the cluster, compared with the file's password if that matters.
@@ -223,6 +224,7 @@ func (p *planner) acls(ctx context.Context) error {
 	for _, a := range existing {
 		if _, expressible := exportACL(a.Binding); expressible && !listed[a.Binding] && p.prunes(ACLs) {
 			p.prune(ACLs, a.Binding.String(), "", func(ctx context.Context) error { return p.client.RemoveACL(ctx, a.Binding) })
+			p.warnOfUse(p.usage(ctx).OfACL(a.Binding))
 		}
 	}
 	return nil

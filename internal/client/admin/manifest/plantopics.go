@@ -305,6 +305,7 @@ func (p *planner) pruneTopics(ctx context.Context, unlisted map[string]admin.Top
 	}
 	for _, name := range names {
 		p.prune(Topics, name, contents["topic "+name], func(ctx context.Context) error { return p.client.DeleteOutlinedTopic(ctx, unlisted[name]) })
+		p.warnOfUse(p.usage(ctx).OfTopic(name))
 	}
 	return nil
 }
