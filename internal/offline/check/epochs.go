@@ -340,16 +340,14 @@ func (p *partition) blameMismatches() {
 }
 
 // epochsAwaitFirstWrite reports whether a crash may have come between the first batch with an epoch and its entry. The
-// file is then missing or has only its header.
+// file is then missing, has only its header, or is still the empty one that Kafka creates with a log.
 func (p *partition) epochsAwaitFirstWrite(exists bool) bool {
 	w := &p.epochs
 	allAreUnsynced := len(w.mismatches) > 0 && w.mismatches[0].offset >= p.recoveryPoint
 	if len(w.entries) > 0 || !p.crashed() || !allAreUnsynced {
 		return false
 	}
-	info, err := p.fs.Stat(p.epochsPath())
-	hasHeader := w.present && err == nil && info.Size() > 0
-	return !exists || hasHeader
+	return !exists || w.present
 }
 
 // checkLastEpoch checks that the last entry does not start past the log end offset.
