@@ -20,7 +20,7 @@ import (
 func TestReleasedBackupsRestore(t *testing.T) {
 	for _, set := range filledSets(4) {
 		runSet(t, set.Name(), set, func(f *fixture) {
-			f.wantRestored(f.backups(), f.served)
+			f.wantRestored(f.backups(), f.served, true)
 		})
 	}
 }
@@ -51,7 +51,8 @@ func TestReleasedBackupsContinue(t *testing.T) {
 			f.stop(c)
 			_, err = r.Prune(f.Context(), archive.Policy{Keep: 1}, false)
 			f.Must(err)
-			f.wantRestored(r, served)
+			// An object that is written again has what the cluster serves, so the accepted loss then reaches the backup.
+			f.wantRestored(r, served, !set.Killed)
 		})
 	}
 }
@@ -83,7 +84,7 @@ func (f *fixture) backups() *archive.Repository {
 }
 
 // wantRestored verifies all backups, and requires that a cluster from the newest one serves what a backup promises.
-func (f *fixture) wantRestored(r *archive.Repository, served []string) {
+func (f *fixture) wantRestored(r *archive.Repository, served []string, keepsGivenUpRecord bool) {
 	f.Helper()
 	v, err := r.Verify(f.Context(), "", func(int, int64) {})
 	f.Must(err)
@@ -95,7 +96,7 @@ func (f *fixture) wantRestored(r *archive.Repository, served []string) {
 	want := withPrefix(served, "cluster ", "topic ", "record ", "read_committed ", "acl ", "quota ", "schema ", "registry ")
 	// A restore aborts the open transaction, and the first backup has the records that became corrupt.
 	want = without(want, withPrefix(want, "read_committed "+ledgerTopic+"-0", "read_committed "+CorruptTopic+"-"))
-	if f.set.Format >= 5 { // that includes the record whose loss was accepted
+	if f.set.Format >= 5 && keepsGivenUpRecord { // that includes the record whose loss was accepted
 		want = without(want, withPrefix(want, "read_committed "+AcceptedTopic+"-0"))
 		want = append(want, "read_committed "+AcceptedTopic+"-0 [0 1 2] corrupt=[]")
 	}
