@@ -14,6 +14,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/launch"
 )
 
+const policySuffix = ".policy.class.name"
+
 // A Spec describes a cluster. The zero value is one node with a PLAINTEXT listener on a free port.
 type Spec struct {
 	Nodes   int   // 0 for as many as NodeIDs or Ports has, or else 1
@@ -73,7 +75,7 @@ func holdsAnyway(key, value string) bool {
 	case "ssl.client.auth":
 		return value == "none"
 	}
-	return false
+	return value == "" && strings.HasSuffix(key, policySuffix)
 }
 
 // takeNodeSettings moves Kafka's keys for the ID and the listeners of a single node to the fields for them.
@@ -140,6 +142,9 @@ func checkKey(key string) error {
 		return fmt.Errorf("%q is not a valid key", key)
 	}
 	if _, known := config.Lookup(config.ScopeBroker, key); known {
+		if strings.HasSuffix(key, policySuffix) {
+			return fmt.Errorf("%s cannot be set, because gregor cannot load Java classes; use %s*", key, config.PolicyKeyPrefix)
+		}
 		return nil
 	}
 	if k, ok := config.Lookup(config.ScopeTopic, key); ok && k.BrokerKey != "" {
