@@ -68,6 +68,10 @@ func extensionRows() []extensionRow {
 		{kmsg.DescribeCluster, extension.EraseKeyTag, `{"topic":"orders"}`, topicOwners},
 		{kmsg.DescribeCluster, extension.HoldsTag, `{}`, clusterViewers},
 		{kmsg.DescribeCluster, extension.HoldsTag, `{"accept":["none"]}`, operators},
+		{kmsg.DescribeCluster, extension.BackupReportTag, `{}`, clusterViewers},
+		{kmsg.DescribeCluster, extension.ClientsTag, `{}`, clusterViewers},
+		{kmsg.DescribeCluster, extension.DisconnectTag, `"User:absent"`, operators},
+		{kmsg.CreateTopics, extension.RequesterTag, `{"principal":"User:root"}`, topicOwners}, // it gives a client no rights
 		{kmsg.DescribeProducers, extension.LogViewTag, `{}`, topicOwners},
 		{kmsg.DescribeQuorum, extension.NodeProblemsTag, "", clusterViewers},
 		{kmsg.DeleteRecords, extension.TopicIDTag, "another topic ID", topicOwners},
@@ -89,7 +93,8 @@ func extensionRows() []extensionRow {
 		}
 	}
 	add(kmsg.AssignReplicasToDirs, onlyRoot, extension.SelfRepairTag, extension.LogPositionsTag, extension.RegistryProgressTag,
-		extension.WithdrawalTag, extension.MirrorChangeTag, extension.UndeleteChangeTag, extension.EndThrottlesTag)
+		extension.WithdrawalTag, extension.MirrorChangeTag, extension.UndeleteChangeTag, extension.EndThrottlesTag,
+		extension.BackupReportTag)
 	add(kmsg.BrokerHeartbeat, onlyRoot, extension.UnwritableTag, extension.ContactsTag, extension.SuspectsTag, extension.RollbackTag,
 		extension.StalledDirsTag, extension.FrozenRolesTag, extension.ClocksTag, extension.HeapLimitTag)
 	add(kmsg.DescribeLogDirs, clusterViewers, extension.ProblemsTag, extension.SetAsideTag)

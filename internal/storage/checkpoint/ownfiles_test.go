@@ -15,7 +15,7 @@ import (
 var update = flag.Bool("update", false, "rewrite the table of gregor's own files in ownfiles.md")
 
 // notFiles are the names in the source that only look like those of gregor's own files.
-var notFiles = []string{"gregor-backup", "gregor-bench", "gregor-data", "gregor-liveness", "gregor-permission-probe", "gregor-reserved-id", "gregor-reset", "gregor-voter"}
+var notFiles = []string{"gregor-backup", "gregor-bench", "gregor-data", "gregor-liveness", "gregor-node", "gregor-permission-probe", "gregor-reserved-id", "gregor-reset", "gregor-voter"}
 
 func TestEveryOwnFileIsListed(t *testing.T) {
 	literal, unused := regexp.MustCompile(`"(gregor(?:-[a-z]+)+(?:\.[a-z]+)?)"`), []string{"console", "kafkatools", "launch", "testkit"}
