@@ -60,6 +60,8 @@
 //   - Quorum.proposals.mu, metalog.Log.mu. Tail reads the log end offset when no proposal is in flight.
 //   - Quorum.snapshotting, metalog.Log.files, metalog.Log.mu. The first two are channels that are held during syncs;
 //     readers need only the last.
+//   - Quorum.transferring, Quorum.proposals.committing. Both are channels that are held during requests, and the wait
+//     for the second one is limited.
 //
 // A Quorum has these goroutines:
 //

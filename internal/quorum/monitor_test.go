@@ -222,6 +222,26 @@ func TestLeaderWithFullDisk(t *testing.T) {
 	})
 }
 
+// The failed write and the monitor both start a transfer. If each asked another voter, the vote would be split.
+func TestConcurrentTransfers(t *testing.T) {
+	for range 10 {
+		withVoters(t, Tuning{}, threeVoters, func(t *testing.T, c *linkedCluster) {
+			q := c.first.q
+			epoch := q.Leader().Epoch
+			q.store.Fail(syscall.ENOSPC)
+			var transfers sync.WaitGroup
+			defer transfers.Wait()
+			for range 8 {
+				transfers.Go(func() { q.abdicate(syscall.ENOSPC) })
+			}
+			next := c.successor(500 * time.Millisecond)
+			if got := next.q.Leader().Epoch; got != epoch+1 {
+				t.Errorf("the successor leads in epoch %d, want %d", got, epoch+1)
+			}
+		})
+	}
+}
+
 // A leader that commits but cannot apply, because the disk of a log directory hangs, also resigns.
 func TestLeaderWithBlockedSubscriber(t *testing.T) {
 	withVoters(t, Tuning{}, threeVoters, func(t *testing.T, c *linkedCluster) {

@@ -82,6 +82,7 @@ type Quorum struct {
 	commits       chan struct{} // the committed offset has advanced
 	wake          chan struct{} // a snapshot is due
 	snapshotting  chan struct{} // holds a token while a snapshot is taken or installed
+	transferring  chan struct{} // holds a token during transferLeadership
 	staleSnapshot atomic.Bool   // after a takeover: the newest snapshot names the old voters and must be replaced
 
 	// lastApplied is the index of the last batch that was applied. Installing a snapshot does not change it, so it can
@@ -147,6 +148,7 @@ func Read(o Options) (*Quorum, error) {
 		changing:     make(chan struct{}, 1),
 		wake:         make(chan struct{}, 1),
 		snapshotting: make(chan struct{}, 1),
+		transferring: make(chan struct{}, 1),
 		caughtUp:     make(chan struct{}),
 		commits:      make(chan struct{}, 1),
 		stop:         make(chan struct{}),

@@ -24,6 +24,9 @@ func (q *Quorum) transferLeadership() error {
 	if q.network == nil {
 		return errNoPeers
 	}
+	// Two transfers at once could ask different voters, which would split the vote.
+	q.transferring <- struct{}{}
+	defer func() { <-q.transferring }()
 	patience := min(p.FetchTimeout, p.RequestTimeout) / 2
 	// Proposals are held back, so that the successor's log stays complete. A log that cannot be written does not grow.
 	if q.unwritable() == nil {
