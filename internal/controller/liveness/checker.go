@@ -64,6 +64,10 @@ func (c *Checker) check(ctx context.Context, broker int32) {
 	within, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	err := c.ping(within, broker)
+	// A running broker may close a single connection: one that is cut off from the controller disconnects its clients.
+	if err != nil && within.Err() == nil {
+		err = c.ping(within, broker)
+	}
 	if err == nil {
 		c.contacts.Heard(broker)
 	}
