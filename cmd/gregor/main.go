@@ -85,6 +85,7 @@ func rootCommand() *cobra.Command {
 		mirrorCommand(),
 		groupsCommand(),
 		clientsCommand(),
+		historyCommand(),
 		transactionsCommand(),
 		healthCommand(),
 		explainCommand(),
@@ -149,7 +150,7 @@ Troubleshooting:
 func groupCommands(root *cobra.Command) {
 	for _, group := range []struct{ title, names string }{
 		{"Run a broker:", "serve init run launch config"},
-		{"Topics, records and groups:", "topics produce consume keys groups clients schemas transactions console"},
+		{"Topics, records and groups:", "topics produce consume keys groups clients history schemas transactions console"},
 		{"Cluster administration:", "cluster configs apply export features log-dirs tier"},
 		{"Security:", "users acls tokens quotas certs"},
 		{"Diagnosis:", "health explain check dump bench support-bundle"},

@@ -2,11 +2,14 @@ package api
 
 import (
 	"context"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
+	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
 	"github.com/gregor-kafka/gregor/internal/support/scratch"
@@ -20,15 +23,49 @@ func (s *Server) offsetCommit(ctx context.Context, r *Request, req *kmsg.OffsetC
 	c := &group.CommitRequest{
 		Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Generation: req.Generation,
 		RetentionMs: req.RetentionTimeMillis, KnowsEpochs: r.Version >= 9,
-		By: statebudget.Creator{Principal: r.Caller.Principal, ClientID: r.ClientID},
+		By:      statebudget.Creator{Principal: r.Caller.Principal, ClientID: r.ClientID},
+		IsReset: isReset(r, req),
 	}
 	prepareCommit(s.Metadata(), req, c, resp)
 	if len(c.Offsets) == 0 {
 		return resp, nil
 	}
 	errs, err := s.Groups.Commit(ctx, c)
+	if err == nil {
+		s.audit(ctx, r, describeResets(req.Group, c.Resets)...)
+	} else if c.IsReset {
+		s.audit(ctx, r, appendOutcome(ctx, nil, audit.Change{Action: offsetsReset, Group: req.Group}, err)...)
+	}
 	finishCommit(c, resp, errs, err)
 	return resp, nil
+}
+
+// isReset reports whether a commit is from gregor's tools, or from a Java admin client that has its default client ID, as
+// that of kafka-consumer-groups.sh has.
+func isReset(r *Request, req *kmsg.OffsetCommitRequest) bool {
+	if req.Generation >= 0 {
+		return false
+	}
+	_, marked := extension.Find(&req.UnknownTags, extension.ResetTag)
+	return marked || strings.HasPrefix(r.ClientID, "adminclient-")
+}
+
+const offsetsReset = "offsets reset"
+
+// describeResets returns one change for each topic.
+func describeResets(id string, resets []group.Reset) (changes []audit.Change) {
+	var offsets audit.PartitionValues
+	for i, r := range resets {
+		var from any
+		if r.From >= 0 {
+			from = r.From
+		}
+		offsets.Add(r.Partition, from, r.To)
+		if i+1 == len(resets) || resets[i+1].Topic != r.Topic {
+			changes = offsets.Flush(changes, audit.Change{Action: offsetsReset, Group: id, Topic: r.Topic})
+		}
+	}
+	return changes
 }
 
 var commitOffsets scratch.Pool[group.CommitOffset]

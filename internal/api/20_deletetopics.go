@@ -32,9 +32,6 @@ func (s *Server) deleteTopics(ctx context.Context, r *Request, req *kmsg.DeleteT
 		}
 	}
 	deleted, err := s.Controller.DeleteTopics(withMutationQuota(ctx, r, 5), allowed)
-	if err != nil && ctx.Err() != nil && len(allowed) > 0 {
-		s.audit(r, "topic deletion timed out, and may still take effect", "topics", len(allowed), "first", allowed[0])
-	}
 	resp := kmsg.NewPtrDeleteTopicsResponse()
 	for _, result := range results {
 		if result.Err == nil {
@@ -42,9 +39,6 @@ func (s *Server) deleteTopics(ctx context.Context, r *Request, req *kmsg.DeleteT
 			if err == nil {
 				result, deleted = deleted[0], deleted[1:]
 			}
-		}
-		if result.Err == nil {
-			s.audit(r, "topic deleted", "topic", result.Name, "id", result.ID)
 		}
 		resp.Topics = append(resp.Topics, deletedTopic(result))
 	}

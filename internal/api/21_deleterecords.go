@@ -3,14 +3,13 @@ package api
 import (
 	"bytes"
 	"context"
-	"fmt"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
@@ -21,7 +20,7 @@ type recordDeletion struct {
 	id        topic.Partition
 	topicID   []byte // from extension.TopicIDTag; nil for any topic with the name
 	offset    int64
-	advanced  bool // the log start offset was lower
+	start     int64 // the log start offset before the deletion
 	partition *replica.Partition
 	err       error
 	result    *kmsg.DeleteRecordsResponseTopicPartition
@@ -49,8 +48,9 @@ func (s *Server) deleteRecords(ctx context.Context, r *Request, req *kmsg.Delete
 		resp.Topics = append(resp.Topics, kmsg.DeleteRecordsResponseTopic{Topic: t.name, Partitions: results})
 	}
 	s.pool.Each(len(deletions), func(i int) { s.beginDeletion(r, &deletions[i]) }) // each may wait for a sync
-	s.auditDeletions(r, deletions)
+	changes := describeDeletions(deletions)
 	s.syncDeletions(deletions)
+	s.audit(ctx, r, changes...)
 	for _, d := range deletions {
 		low := int64(-1)
 		if d.err == nil {
@@ -90,21 +90,20 @@ func (s *Server) beginDeletion(r *Request, d *recordDeletion) {
 		d.err = kerr.UnknownTopicID
 		return
 	}
-	start, _, _ := d.partition.Range(replica.NoEpoch) // the deletion reports the error
+	d.start, _, _ = d.partition.Range(replica.NoEpoch) // the deletion reports the error
 	d.offset, d.err = d.partition.BeginDeleteRecords(d.offset)
-	d.advanced = d.err == nil && d.offset > start
 }
 
-// auditDeletions logs one line per topic, because Kafka Streams deletes records from many partitions twice a minute.
-func (s *Server) auditDeletions(r *Request, deletions []recordDeletion) {
-	var starts []string
+// describeDeletions returns one change for each topic whose log start offsets have advanced.
+func describeDeletions(deletions []recordDeletion) (changes []audit.Change) {
+	var starts audit.PartitionValues
 	for i, d := range deletions {
-		if d.advanced {
-			starts = append(starts, fmt.Sprintf("%d:%d", d.id.Partition, d.offset))
+		if d.err == nil && d.offset > d.start {
+			starts.Add(d.id.Partition, d.start, d.offset)
 		}
-		if starts != nil && (i+1 == len(deletions) || deletions[i+1].id.Topic != d.id.Topic) {
-			s.audit(r, "records deleted", "topic", d.id.Topic, "logStartOffsets", strings.Join(starts, ","))
-			starts = nil
+		if i+1 == len(deletions) || deletions[i+1].id.Topic != d.id.Topic {
+			changes = starts.Flush(changes, audit.Change{Action: audit.RecordsDeleted, Topic: d.id.Topic, Item: "log start offsets"})
 		}
 	}
+	return changes
 }

@@ -13,13 +13,14 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/marker"
 	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // writeTxnMarkers ends transactions in partitions that this broker leads. The caller is a transaction coordinator, or an
 // administrator who aborts a hanging transaction. A leader sends an inquiry instead of markers.
-func (s *Server) writeTxnMarkers(ctx context.Context, _ *Request, req *kmsg.WriteTxnMarkersRequest) (*kmsg.WriteTxnMarkersResponse, error) {
+func (s *Server) writeTxnMarkers(ctx context.Context, r *Request, req *kmsg.WriteTxnMarkersRequest) (*kmsg.WriteTxnMarkersResponse, error) {
 	if value, found := extension.Find(&req.UnknownTags, extension.InquiryTag); found {
 		return s.inquire(ctx, value)
 	}
@@ -37,6 +38,9 @@ func (s *Server) writeTxnMarkers(ctx context.Context, _ *Request, req *kmsg.Writ
 		}
 	}
 	errs := s.Markers.Write(ctx, entries)
+	if r.Conn != nil && !r.Conn.IsNode() {
+		s.audit(ctx, r, describeMarkers(ctx, entries, errs)...)
+	}
 	resp := kmsg.NewPtrWriteTxnMarkersResponse()
 	for _, m := range req.Markers {
 		result := kmsg.WriteTxnMarkersResponseMarker{ProducerID: m.ProducerID}
@@ -51,6 +55,19 @@ func (s *Server) writeTxnMarkers(ctx context.Context, _ *Request, req *kmsg.Writ
 		resp.Markers = append(resp.Markers, result)
 	}
 	return resp, nil
+}
+
+// describeMarkers returns the changes of an administrator's markers.
+func describeMarkers(ctx context.Context, entries []marker.Entry, errs []error) (changes []audit.Change) {
+	for i, e := range entries {
+		item := fmt.Sprintf("partition %d, producer %d", e.Partition.Partition, e.Marker.ProducerID)
+		c := audit.Change{Action: "transaction aborted", Topic: e.Partition.Topic, Item: item}
+		if e.Marker.Commit {
+			c.Action = "transaction committed"
+		}
+		changes = appendOutcome(ctx, changes, c, errs[i])
+	}
+	return changes
 }
 
 // inquire serves a txn.Inquiry.

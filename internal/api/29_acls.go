@@ -84,21 +84,18 @@ func (s *Server) createACLs(ctx context.Context, r *Request, req *kmsg.CreateACL
 			Principal: security.Principal(c.Principal), Host: c.Host, Operation: acl.Operation(c.Operation), Permission: acl.Permission(c.PermissionType),
 		})
 	}
-	results, err := []controller.ACLResult(nil), errNoAuthorizer
+	results, err := []error(nil), errNoAuthorizer
 	if s.Authorizer != nil {
 		results, err = s.Controller.CreateACLs(ctx, list)
 	} else {
 		s.logDisabled(r, errACLsDisabled)
 	}
 	if err != nil {
-		results = slices.Repeat([]controller.ACLResult{{Err: err}}, len(list))
+		results = slices.Repeat([]error{err}, len(list))
 	}
 	resp := kmsg.NewPtrCreateACLsResponse()
-	for i, result := range results {
-		resp.Results = append(resp.Results, kmsg.CreateACLsResponseResult{ErrorCode: errcode.Of(result.Err), ErrorMessage: errcode.Message(result.Err)})
-		if result.Created {
-			s.audit(r, "ACL created", "acl", list[i].String())
-		}
+	for _, result := range results {
+		resp.Results = append(resp.Results, kmsg.CreateACLsResponseResult{ErrorCode: errcode.Of(result), ErrorMessage: errcode.Message(result)})
 	}
 	return resp, nil
 }
@@ -124,7 +121,6 @@ func (s *Server) deleteACLs(ctx context.Context, r *Request, req *kmsg.DeleteACL
 		default:
 			for _, b := range deleted[i] {
 				result.MatchingACLs = append(result.MatchingACLs, matchingACL(b))
-				s.audit(r, "ACL deleted", "acl", b.String())
 			}
 		}
 		resp.Results = append(resp.Results, result)

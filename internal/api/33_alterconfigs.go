@@ -58,7 +58,7 @@ func (s *Server) alter(ctx context.Context, r *Request, requested []alteration, 
 		a := &requested[i]
 		a.Direct = s.forControllers && !r.Forwarded
 		if a.Resource.Type == metadata.ResourceBrokerLogger {
-			a.err = s.alterLoggers(r, a, validateOnly)
+			a.err = s.alterLoggers(ctx, r, a, validateOnly)
 			continue
 		}
 		if a.err == nil {
@@ -77,24 +77,10 @@ func (s *Server) alter(ctx context.Context, r *Request, requested []alteration, 
 		if err == nil { // err is the error of the whole request
 			requested[i].err = results[n]
 		}
-		if a := &requested[i]; a.err == nil && !validateOnly && a.Resource.Type == metadata.ResourceTopic { // a shorter retention deletes records
-			s.audit(r, "topic configs changed", "topic", a.Resource.Name, "keys", a.keys())
-		}
-		if a := &requested[i]; a.err == nil && !validateOnly && a.Resource.Type == metadata.ResourceBroker {
-			s.audit(r, "dynamic broker configs changed", "broker", a.Resource.Name, "keys", a.keys())
-			if s.mayCordon(a) {
-				s.awaitCordon(ctx, s.Metadata().Configs(a.Resource)[controller.CordonedKey])
-			}
+		if a := &requested[i]; a.err == nil && !validateOnly && a.Resource.Type == metadata.ResourceBroker && s.mayCordon(a) {
+			s.awaitCordon(ctx, s.Metadata().Configs(a.Resource)[controller.CordonedKey])
 		}
 	}
-}
-
-// keys returns the changed keys for logging. Values are never logged, because they may be secrets.
-func (a *alteration) keys() (list []string) {
-	for _, c := range a.Changes {
-		list = append(list, c.Key)
-	}
-	return list
 }
 
 // result returns the error code and message of the change. An invalid broker config is reported as INVALID_REQUEST,

@@ -53,5 +53,6 @@ func (s *Server) cordonRegistered(value string) bool {
 
 // mayCordon reports whether an alteration can change the cordoned.log.dirs of this broker.
 func (s *Server) mayCordon(a *alteration) bool {
-	return a.Resource == s.ownResource() && (a.Replace || slices.Contains(a.keys(), controller.CordonedKey))
+	cordons := func(c controller.ConfigChange) bool { return c.Key == controller.CordonedKey }
+	return a.Resource == s.ownResource() && (a.Replace || slices.ContainsFunc(a.Changes, cordons))
 }

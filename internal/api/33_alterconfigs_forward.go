@@ -18,7 +18,7 @@ import (
 // has to process itself. It rejects changes to its own configs that it could not apply, because the controller sees neither
 // its server.properties nor its key stores. It also changes log levels locally. (Kafka class ConfigAdminManager.)
 func (s *Server) forwardConfigChanges(ctx context.Context, r *Request) ([]byte, error) {
-	local := s.alterLocalConfigs(r)
+	local := s.alterLocalConfigs(ctx, r)
 	if len(local.results) == 0 && local.cordon == nil {
 		return s.forwardAndAwait(ctx, r)
 	}
@@ -72,7 +72,7 @@ type localConfigChanges struct {
 
 // alterLocalConfigs changes log levels and validates changes to this broker's configs. Validation reads files, so it does
 // nothing for a caller without AlterConfigs on the cluster; the controller rejects that caller.
-func (s *Server) alterLocalConfigs(r *Request) (local localConfigChanges) {
+func (s *Server) alterLocalConfigs(ctx context.Context, r *Request) (local localConfigChanges) {
 	if !s.authorizeSilently(r, acl.AlterConfigs, acl.Cluster, acl.ClusterName) {
 		return local
 	}
@@ -94,7 +94,7 @@ func (s *Server) alterLocalConfigs(r *Request) (local localConfigChanges) {
 		a := &changes[next]
 		next++
 		if a.Resource.Type == metadata.ResourceBrokerLogger {
-			return true, s.alterLoggers(r, a, validateOnly)
+			return true, s.alterLoggers(ctx, r, a, validateOnly)
 		}
 		if a.Resource.Type != metadata.ResourceBroker || a.Resource.Name == "" {
 			return false, nil

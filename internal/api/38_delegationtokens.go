@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -29,10 +28,6 @@ func (s *Server) tokenHMAC(t *controller.Token) []byte {
 	return scram.TokenHMAC(security.Hide(s.Config().TokenKey()), t.TokenID)
 }
 
-func (s *Server) logToken(r *Request, what string, t *controller.Token) {
-	s.audit(r, what, "id", t.TokenID, "owner", t.Owner, "expires", time.UnixMilli(t.ExpirationTimestamp))
-}
-
 func (s *Server) createToken(ctx context.Context, r *Request, req *kmsg.CreateDelegationTokenRequest) (*kmsg.CreateDelegationTokenResponse, error) {
 	resp, owner := &kmsg.CreateDelegationTokenResponse{IssueTimestamp: -1, ExpiryTimestamp: -1, MaxTimestamp: -1}, r.Caller.Principal
 	if name := textOf(req.OwnerPrincipalName); name != "" {
@@ -45,7 +40,6 @@ func (s *Server) createToken(ctx context.Context, r *Request, req *kmsg.CreateDe
 	if err == nil {
 		resp.TokenID, resp.HMAC = t.TokenID, s.tokenHMAC(t)
 		resp.IssueTimestamp, resp.ExpiryTimestamp, resp.MaxTimestamp = t.IssueTimestamp, t.ExpirationTimestamp, t.MaxTimestamp
-		s.logToken(r, "delegation token created", t)
 	} else if resp.ErrorCode == kerr.DelegationTokenAuthDisabled.Code {
 		s.logDisabled(r, errors.New("delegation tokens are disabled: delegation.token.secret.key is not set"))
 	}
@@ -70,16 +64,16 @@ func (s *Server) issueToken(ctx context.Context, r *Request, owner security.Prin
 }
 
 func (s *Server) renewToken(ctx context.Context, r *Request, req *kmsg.RenewDelegationTokenRequest) (*kmsg.RenewDelegationTokenResponse, error) {
-	expiry, err := s.changeToken(ctx, r, "delegation token renewed", controller.TokenChange{HMAC: req.HMAC, Renew: true, PeriodMs: req.RenewTimeMillis})
+	expiry, err := s.changeToken(ctx, r, controller.TokenChange{HMAC: req.HMAC, Renew: true, PeriodMs: req.RenewTimeMillis})
 	return &kmsg.RenewDelegationTokenResponse{ErrorCode: errcode.Of(err), ExpiryTimestamp: expiry}, nil
 }
 
 func (s *Server) expireToken(ctx context.Context, r *Request, req *kmsg.ExpireDelegationTokenRequest) (*kmsg.ExpireDelegationTokenResponse, error) {
-	expiry, err := s.changeToken(ctx, r, "delegation token expiration requested", controller.TokenChange{HMAC: req.HMAC, PeriodMs: req.ExpiryPeriodMillis})
+	expiry, err := s.changeToken(ctx, r, controller.TokenChange{HMAC: req.HMAC, PeriodMs: req.ExpiryPeriodMillis})
 	return &kmsg.ExpireDelegationTokenResponse{ErrorCode: errcode.Of(err), ExpiryTimestamp: expiry}, nil
 }
 
-func (s *Server) changeToken(ctx context.Context, r *Request, what string, change controller.TokenChange) (expiry int64, _ error) {
+func (s *Server) changeToken(ctx context.Context, r *Request, change controller.TokenChange) (expiry int64, _ error) {
 	if tokenRequestsForbidden(r) {
 		return -1, kerr.DelegationTokenRequestNotAllowed
 	}
@@ -88,7 +82,6 @@ func (s *Server) changeToken(ctx context.Context, r *Request, what string, chang
 	if err != nil {
 		return -1, err
 	}
-	s.logToken(r, what, t)
 	return t.ExpirationTimestamp, nil
 }
 

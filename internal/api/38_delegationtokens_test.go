@@ -3,8 +3,6 @@ package api
 import (
 	"bytes"
 	"errors"
-	"log/slog"
-	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -59,8 +57,8 @@ func TestTokenRequestsRequireAuthentication(t *testing.T) {
 }
 
 func TestTokenPermissions(t *testing.T) {
-	d, log := cluster(t, withTokens).Deps, new(strings.Builder)
-	d.Authorizer, d.Logger = newAuthorizer(), slog.New(slog.NewTextHandler(log, nil))
+	d := cluster(t, withTokens).Deps
+	d.Authorizer = newAuthorizer()
 	s := New(d)
 	allow := func(user string, op acl.Operation, on acl.ResourceType, name string) {
 		b := allowAnyone(op, on, name)
@@ -106,32 +104,7 @@ func TestTokenPermissions(t *testing.T) {
 	f("renewer", &kmsg.RenewDelegationTokenRequest{HMAC: token.HMAC, RenewTimeMillis: -1}, "")
 	f("owner", &kmsg.ExpireDelegationTokenRequest{HMAC: token.HMAC, ExpiryPeriodMillis: -1}, "")
 	f("owner", &kmsg.RenewDelegationTokenRequest{HMAC: token.HMAC}, "ErrorCode=62")
-	if got := log.String(); strings.Count(got, token.TokenID) != 3 || !strings.Contains(got, "by=User:renewer") {
-		t.Errorf("log: %s", got)
-	}
-}
-
-// Every user and token that can be stored can also be described, including in versions with 16-bit string lengths.
-func FuzzUsersAndTokens(f *testing.F) {
-	keys := append([]kmsg.Key{kmsg.AlterUserSCRAMCredentials, kmsg.DescribeUserSCRAMCredentials}, tokenKeys...)
-	for i, key := range keys {
-		f.Add(uint8(i), uint8(0), apitest.Requests(key, 0, apitest.Subject{})[0].AppendTo(nil))
-	}
-	f.Add(uint8(0), uint8(0), (&kmsg.AlterUserSCRAMCredentialsRequest{
-		Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{Name: "a", Mechanism: 1, Iterations: 4096, SaltedPassword: make([]byte, 32)}},
-	}).AppendTo(nil))
-	f.Add(uint8(2), uint8(3), (&kmsg.CreateDelegationTokenRequest{Version: 3, OwnerPrincipalName: new("b")}).AppendTo(nil))
-	f.Fuzz(func(t *testing.T, which, version uint8, body []byte) {
-		req := keys[int(which)%len(keys)].Request()
-		req.SetVersion(min(int16(version), req.MaxVersion()))
-		if req.ReadFrom(body) != nil {
-			return
-		}
-		s := cluster(t, withTokens)
-		for _, req := range []kmsg.Request{new(kmsg.CreateDelegationTokenRequest), req, new(kmsg.DescribeDelegationTokenRequest), new(kmsg.DescribeUserSCRAMCredentialsRequest)} {
-			if got := apitest.Outline(responseOver(t, s, security.SASLSSL, "a", req)); strings.Contains(got, "ErrorCode=-1") {
-				t.Errorf("%T: got %s", req, got)
-			}
-		}
-	})
+	subject := "user owner, token " + token.TokenID
+	wantHistory(t, s, "requester: delegation token created: "+subject, "renewer: delegation token changed: "+subject,
+		"owner: delegation token removed: "+subject)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
@@ -22,6 +23,7 @@ func (s *Server) deleteGroups(ctx context.Context, r *Request, req *kmsg.DeleteG
 		resp.Groups = append(resp.Groups, kmsg.DeleteGroupsResponseGroup{Group: id})
 	}
 	shards := slices.Sorted(maps.Keys(byShard))
+	errs := make([]error, len(resp.Groups))
 	s.pool.Each(len(shards), func(n int) {
 		indexes := byShard[shards[n]]
 		ids := make([]string, len(indexes))
@@ -29,12 +31,15 @@ func (s *Server) deleteGroups(ctx context.Context, r *Request, req *kmsg.DeleteG
 			ids[i] = resp.Groups[at].Group
 		}
 		for i, err := range s.Groups.Delete(ctx, ids) {
-			result := &resp.Groups[indexes[i]]
-			result.ErrorCode, result.ErrorMessage = errcode.OfGroup(err), errcode.Message(err)
-			if err == nil {
-				s.audit(r, "group deleted", "group", result.Group)
-			}
+			errs[indexes[i]] = err
 		}
 	})
+	var changes []audit.Change
+	for i, err := range errs {
+		result := &resp.Groups[i]
+		result.ErrorCode, result.ErrorMessage = errcode.OfGroup(err), errcode.Message(err)
+		changes = appendOutcome(ctx, changes, audit.Change{Action: "group deleted", Group: result.Group}, err)
+	}
+	s.audit(ctx, r, changes...)
 	return resp, nil
 }

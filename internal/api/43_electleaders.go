@@ -35,9 +35,6 @@ func (s *Server) electLeaders(ctx context.Context, r *Request, req *kmsg.ElectLe
 		return resp, nil
 	}
 	for _, e := range elected {
-		if e.Err == nil && kind != controller.ElectPreferred {
-			s.audit(r, "unclean leader election forced", "partition", e.Partition)
-		}
 		if n := len(resp.Topics); n == 0 || resp.Topics[n-1].Topic != e.Topic {
 			result := kmsg.NewElectLeadersResponseTopic()
 			result.Topic = e.Topic

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
 	"github.com/gregor-kafka/gregor/internal/support/loglevel"
 )
@@ -25,7 +26,7 @@ func (s *Server) describeLoggers(ctx context.Context) (entries []config.Entry) {
 
 // alterLoggers changes log levels of this node. It applies all requested changes or none. The levels are not persisted,
 // and the controller is not involved. (Kafka class RuntimeLoggerManager.)
-func (s *Server) alterLoggers(r *Request, a *alteration, validateOnly bool) error {
+func (s *Server) alterLoggers(ctx context.Context, r *Request, a *alteration, validateOnly bool) error {
 	if a.Replace {
 		return errcode.New(kerr.InvalidRequest, "log levels can be changed only with IncrementalAlterConfigs")
 	}
@@ -46,15 +47,24 @@ func (s *Server) alterLoggers(r *Request, a *alteration, validateOnly bool) erro
 	if validateOnly {
 		return nil
 	}
+	// The changes are recorded first, because the new levels may suppress their lines.
+	s.audit(ctx, r, mapList(a.Changes, func(c controller.ConfigChange) audit.Change { return s.levelChange(ctx, c) })...)
 	for _, c := range a.Changes {
-		level := "inherited"
-		if c.Op == controller.ConfigSet {
-			level = *c.Value
-		}
-		s.Logger.Warn("changing the log level", "logger", c.Key, "to", level, "by", r.Caller.Principal, "host", r.Caller.Addr)
 		loglevel.Of(s.Logger).Set(c.Key, levels[c.Key])
 	}
 	return nil
+}
+
+func (s *Server) levelChange(ctx context.Context, c controller.ConfigChange) audit.Change {
+	change := audit.Change{
+		Action: "log level changed",
+		Item:   fmt.Sprintf("node %d, logger %s", s.NodeID, c.Key),
+		Old:    loglevel.Of(s.Logger).Get(ctx, c.Key),
+	}
+	if c.Op == controller.ConfigSet {
+		change.New = *c.Value
+	}
+	return change
 }
 
 // requestedLevel validates a change to a logger and returns the new level, or nil if the logger should inherit its

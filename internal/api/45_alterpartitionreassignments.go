@@ -26,10 +26,10 @@ func (s *Server) alterPartitionReassignments(ctx context.Context, r *Request, re
 	ctx, cancel := withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
 	if command, found := extension.Find(&req.UnknownTags, extension.SelfRepairTag); found && s.Repair != nil {
-		return resp, s.commandRepair(ctx, req, string(command), resp)
+		return resp, s.commandRepair(ctx, r, req, string(command), resp)
 	}
 	if body, found := extension.Find(&req.UnknownTags, extension.DrainTag); found {
-		s.changeDrains(ctx, r, req, body, resp)
+		s.changeDrains(ctx, req, body, resp)
 		return resp, nil
 	}
 	results, err := s.Controller.AlterReassignments(ctx, requested, r.Version < 1 || req.AllowReplicationFactorChange)
@@ -52,14 +52,11 @@ func (s *Server) alterPartitionReassignments(ctx context.Context, r *Request, re
 }
 
 // changeDrains serves extension.DrainTag.
-func (s *Server) changeDrains(ctx context.Context, r *Request, req *kmsg.AlterPartitionAssignmentsRequest, body []byte, resp *kmsg.AlterPartitionAssignmentsResponse) {
+func (s *Server) changeDrains(ctx context.Context, req *kmsg.AlterPartitionAssignmentsRequest, body []byte, resp *kmsg.AlterPartitionAssignmentsResponse) {
 	var change extension.DrainChange
 	var err error = errcode.New(kerr.InvalidRequest, "a request that changes the drained brokers must be valid JSON, and name no partition")
 	if len(req.Topics) == 0 && json.Unmarshal(body, &change) == nil {
 		err = s.Controller.ChangeDrains(ctx, change)
-	}
-	if err == nil {
-		s.audit(r, "drained brokers changed", "brokers", change.Brokers, "drained", change.Drained)
 	}
 	resp.ErrorCode, resp.ErrorMessage = errcode.Of(err), errcode.Message(err)
 	resp.UnknownTags.Set(extension.DrainTag, nil)

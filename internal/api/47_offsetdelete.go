@@ -7,7 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // offsetDelete deletes a group's committed offsets for topics to which no member is subscribed.
@@ -32,17 +34,33 @@ func (s *Server) offsetDelete(ctx context.Context, r *Request, req *kmsg.OffsetD
 		resp.Topics = append(resp.Topics, result)
 	}
 	errs, err := s.Groups.DeleteOffsets(ctx, req.Group, topics)
+	var changes []audit.Change
+	for i, t := range topics {
+		if len(t.Partitions) > 0 {
+			changes = appendOutcome(ctx, changes, offsetsDeleted(req.Group, t.Topic, len(t.Partitions)), errorAt(errs, i, err))
+		}
+	}
+	s.audit(ctx, r, changes...)
 	if err != nil {
 		resp.ErrorCode, resp.Topics = errcode.OfGroup(err), nil
 		return resp, nil
 	}
 	for i, err := range errs {
 		failTopic(&resp.Topics[i], err)
-		if err == nil && len(topics[i].Partitions) > 0 {
-			s.audit(r, "offsets deleted", "group", req.Group, "topic", topics[i].Topic, "partitions", len(topics[i].Partitions))
-		}
 	}
 	return resp, nil
+}
+
+func offsetsDeleted(id, topic string, partitions int) audit.Change {
+	return audit.Change{Action: "offsets deleted", Group: id, Topic: topic, Item: human.Count(partitions, "partition")}
+}
+
+// errorAt returns the error of a whole request, or else that of its item i.
+func errorAt(errs []error, i int, err error) error {
+	if err != nil {
+		return err
+	}
+	return errs[i]
 }
 
 // failTopic sets err on the partitions of a topic that have no error yet.

@@ -19,7 +19,7 @@ import (
 const lookupMax = 5 * time.Second
 
 // alterClientQuotas sets and removes client quotas. An entity that is listed twice gets a single error.
-func (s *Server) alterClientQuotas(ctx context.Context, r *Request, req *kmsg.AlterClientQuotasRequest) (*kmsg.AlterClientQuotasResponse, error) {
+func (s *Server) alterClientQuotas(ctx context.Context, _ *Request, req *kmsg.AlterClientQuotasRequest) (*kmsg.AlterClientQuotasResponse, error) {
 	list := s.quotaChanges(ctx, req)
 	errs, err := s.Controller.AlterClientQuotas(ctx, list, req.ValidateOnly)
 	if err != nil {
@@ -35,9 +35,6 @@ func (s *Server) alterClientQuotas(ctx context.Context, r *Request, req *kmsg.Al
 		slices.SortStableFunc(entry.Entity, func(a, b kmsg.AlterClientQuotasResponseEntryEntity) int { return cmp.Compare(a.Type, b.Type) })
 		if key := metadata.QuotaKeyOf(c.Entity); !seen[key] {
 			seen[key], resp.Entries = true, append(resp.Entries, entry)
-		}
-		if errs[i] == nil && !req.ValidateOnly {
-			s.logQuotaChange(r, &c)
 		}
 	}
 	return resp, nil
@@ -71,15 +68,4 @@ func (s *Server) isUnresolved(ctx context.Context, e []metadata.EntityData) bool
 		_, err = s.LookupNetIP(ctx, "ip", *e[0].EntityName)
 	}
 	return err != nil
-}
-
-func (s *Server) logQuotaChange(r *Request, c *controller.QuotaChange) {
-	entity := quota.EntityOf(c.Entity).String()
-	for _, op := range c.Ops {
-		if _, known := quota.KindOf(op.Key); known && op.Remove {
-			s.audit(r, "quota removed", "entity", entity, "key", op.Key)
-		} else if known {
-			s.audit(r, "quota set", "entity", entity, "key", op.Key, "value", op.Value)
-		}
-	}
 }

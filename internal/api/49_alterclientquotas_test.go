@@ -1,9 +1,7 @@
 package api
 
 import (
-	"bytes"
 	"fmt"
-	"log/slog"
 	"math"
 	"slices"
 	"strings"
@@ -56,8 +54,7 @@ func TestQuotaForOverlongName(t *testing.T) {
 
 func TestAlterClientQuotas(t *testing.T) {
 	leader, follower, to := twoNodes(t)
-	var log bytes.Buffer
-	to.to.Logger, to.to.LookupNetIP = slog.New(slog.NewTextHandler(&log, nil)), nil
+	to.to.LookupNetIP = nil
 	f := func(req *kmsg.AlterClientQuotasRequest, records int64, wantErr string) {
 		t.Helper()
 		before := leader.Quorum.Tail().NextOffset
@@ -66,6 +63,9 @@ func TestAlterClientQuotas(t *testing.T) {
 			t.Fatalf("got %+v, want the entity", got)
 		}
 		text, written := textOf(got[0].ErrorMessage), leader.Quorum.Tail().NextOffset-before
+		if records > 0 {
+			records++ // for the history
+		}
 		if (got[0].ErrorCode == kerr.InvalidRequest.Code) != (wantErr != "") || !strings.Contains(text, wantErr) || written != records {
 			t.Errorf("got %d %q and %d records, want %q and %d", got[0].ErrorCode, text, written, wantErr, records)
 		}
@@ -89,9 +89,9 @@ func TestAlterClientQuotas(t *testing.T) {
 	f(twice, 0, "Ignoring duplicate entity")
 	f(tried, 0, "")
 	f(quotaRequest("user=a client-id", good, setOp(quota.Request, 0.5)), 2, "")
-	if want := `entity="user \"a\", default client-id" key=producer_byte_rate value=5 by=User:ANONYMOUS`; !strings.Contains(log.String(), want) || strings.Count(log.String(), "\n") != 2 {
-		t.Errorf("got the log %s, want two lines, and %s", &log, want)
-	}
+	wantHistory(t, leader,
+		"ANONYMOUS: quota changed: user a, default client-id, producer_byte_rate:  -> 5",
+		"ANONYMOUS: quota changed: user a, default client-id, request_percentage:  -> 0.5")
 	f(quotaRequest("client-id user=a", good), 0, "")
 	f(quotaRequest("client-id user=a", remove), 1, "")
 	f(quotaRequest("client-id user=a", remove), 0, "")

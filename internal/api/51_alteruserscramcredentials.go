@@ -37,21 +37,10 @@ func (s *Server) alterUserSCRAM(ctx context.Context, r *Request, req *kmsg.Alter
 	resp := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()
 	for _, u := range users {
 		result := kmsg.AlterUserSCRAMCredentialsResponseResult{User: u.Name, ErrorCode: errcode.Of(u.Err), ErrorMessage: errcode.Message(u.Err)}
-		what := "SCRAM credential set"
-		if u.Remove {
-			what = "SCRAM credential removed"
-		}
 		if u.Err == nil && u.EndSessions {
-			what = "SCRAM credential set, and its sessions and the user's delegation tokens ended"
-			if u.Remove {
-				what = "delegation tokens of a user removed"
-			}
 			result.UnknownTags.Set(extension.EndSessionsTag, nil)
 		}
 		resp.Results = append(resp.Results, result)
-		if u.Err == nil {
-			s.audit(r, what, "user", u.Name, "mechanism", u.Mechanism.String())
-		}
 	}
 	return resp, nil
 }

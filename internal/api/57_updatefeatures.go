@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
 )
@@ -18,8 +19,8 @@ const (
 )
 
 // updateFeatures changes finalized feature levels (KIP-584). It applies all updates or none.
-func (s *Server) updateFeatures(ctx context.Context, _ *Request, req *kmsg.UpdateFeaturesRequest) (*kmsg.UpdateFeaturesResponse, error) {
-	err := s.changeFeatures(ctx, req)
+func (s *Server) updateFeatures(ctx context.Context, r *Request, req *kmsg.UpdateFeaturesRequest) (*kmsg.UpdateFeaturesResponse, error) {
+	err := s.changeFeatures(ctx, r, req)
 	resp := kmsg.NewPtrUpdateFeaturesResponse()
 	resp.ErrorCode, resp.ErrorMessage = errcode.Of(err), errcode.Message(err)
 	if err != nil {
@@ -31,7 +32,7 @@ func (s *Server) updateFeatures(ctx context.Context, _ *Request, req *kmsg.Updat
 	return resp, nil
 }
 
-func (s *Server) changeFeatures(ctx context.Context, req *kmsg.UpdateFeaturesRequest) error {
+func (s *Server) changeFeatures(ctx context.Context, r *Request, req *kmsg.UpdateFeaturesRequest) error {
 	voters := controller.Voters{Self: s.NodeID, KRaftVersion: s.Quorum.KRaftVersion()}
 	for _, v := range s.Quorum.Voters() {
 		if v.ID != s.NodeID {
@@ -54,5 +55,9 @@ func (s *Server) changeFeatures(ctx context.Context, req *kmsg.UpdateFeaturesReq
 	if err := s.Controller.UpdateFeatures(ctx, updates, voters, req.ValidateOnly); err != nil || !dynamic || req.ValidateOnly {
 		return err
 	}
-	return s.Quorum.UpgradeVoters(ctx)
+	// The quorum stores this feature itself, so the controller has not recorded it.
+	err := s.Quorum.UpgradeVoters(ctx)
+	upgrade := audit.Change{Action: "feature changed", Item: metadata.KRaftVersion, Old: "0", New: "1"}
+	s.audit(ctx, r, appendOutcome(ctx, nil, upgrade, err)...)
+	return err
 }

@@ -9,11 +9,8 @@ import (
 )
 
 // unregisterBroker removes the registration of a decommissioned broker (KIP-631).
-func (s *Server) unregisterBroker(ctx context.Context, r *Request, req *kmsg.UnregisterBrokerRequest) (*kmsg.UnregisterBrokerResponse, error) {
+func (s *Server) unregisterBroker(ctx context.Context, _ *Request, req *kmsg.UnregisterBrokerRequest) (*kmsg.UnregisterBrokerResponse, error) {
 	err := s.Controller.UnregisterBroker(ctx, req.BrokerID)
-	if err == nil {
-		s.audit(r, "broker unregistered", "broker", req.BrokerID)
-	}
 	resp := kmsg.NewPtrUnregisterBrokerResponse()
 	resp.ErrorCode, resp.ErrorMessage = errcode.Of(err), errcode.Message(err)
 	return resp, nil

@@ -3,9 +3,11 @@ package api
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/rpc"
@@ -22,7 +24,7 @@ func (s *Server) checkCluster(id *string) error {
 
 // addRaftVoter adds a controller to the voter set (KIP-853). The response always waits for the commit, even if the
 // request does not require that.
-func (s *Server) addRaftVoter(ctx context.Context, _ *Request, req *kmsg.AddRaftVoterRequest) (*kmsg.AddRaftVoterResponse, error) {
+func (s *Server) addRaftVoter(ctx context.Context, r *Request, req *kmsg.AddRaftVoterRequest) (*kmsg.AddRaftVoterResponse, error) {
 	voter := quorum.VoterInfo{NodeID: req.VoterID, DirectoryID: req.VoterDirectoryID}
 	for _, l := range req.Listeners {
 		voter.Endpoints = append(voter.Endpoints, metadata.Endpoint{Name: l.Name, Host: l.Host, Port: l.Port})
@@ -32,6 +34,9 @@ func (s *Server) addRaftVoter(ctx context.Context, _ *Request, req *kmsg.AddRaft
 	err := s.checkCluster(req.ClusterID)
 	if err == nil {
 		err = s.Quorum.AddVoter(ctx, voter)
+	}
+	if err == nil {
+		s.audit(ctx, r, audit.Change{Action: "voter added", Item: fmt.Sprint("controller ", req.VoterID)})
 	}
 	return &kmsg.AddRaftVoterResponse{ErrorCode: errcode.Of(err), ErrorMessage: errcode.Message(err)}, nil
 }
@@ -54,7 +59,7 @@ func (s *Server) removeRaftVoter(ctx context.Context, r *Request, req *kmsg.Remo
 		}
 	}
 	if err == nil {
-		s.audit(r, "voter removed", "voter", req.VoterID)
+		s.audit(ctx, r, audit.Change{Action: "voter removed", Item: fmt.Sprint("controller ", req.VoterID)})
 	}
 	return &kmsg.RemoveRaftVoterResponse{ErrorCode: errcode.Of(err), ErrorMessage: errcode.Message(err)}, nil
 }

@@ -2,12 +2,12 @@ package api
 
 import (
 	"context"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
@@ -37,12 +37,10 @@ func (s *Server) alterShareGroupOffsets(ctx context.Context, r *Request, req *km
 	} else {
 		errs, err = s.Groups.AlterShareOffsets(ctx, req.GroupID, resets)
 	}
+	s.audit(ctx, r, describeShareResets(ctx, req.GroupID, resets, errs, err)...)
 	resp := &kmsg.AlterShareGroupOffsetsResponse{ErrorCode: errcode.OfGroup(err), ErrorMessage: errcode.Message(err)}
 	if err != nil {
 		return resp, nil
-	}
-	if slices.Contains(errs, nil) {
-		s.audit(r, "share group offsets reset", "group", req.GroupID)
 	}
 	for _, t := range req.Topics {
 		result := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: t.Topic}
@@ -61,4 +59,24 @@ func (s *Server) alterShareGroupOffsets(ctx context.Context, r *Request, req *km
 		resp.Topics = append(resp.Topics, result)
 	}
 	return resp, nil
+}
+
+// describeShareResets returns one change for each topic. Only the share coordinators knew the old start offsets.
+func describeShareResets(ctx context.Context, id string, resets []group.ShareReset, errs []error, err error) (changes []audit.Change) {
+	if err != nil {
+		return appendOutcome(ctx, nil, audit.Change{Action: offsetsReset, Group: id}, err)
+	}
+	var offsets audit.PartitionValues
+	for i, r := range resets {
+		if errs[i] == nil {
+			offsets.Add(r.Partition, nil, r.Offset)
+		}
+		if i+1 == len(resets) || resets[i+1].Topic != r.Topic {
+			changes = offsets.Flush(changes, audit.Change{Action: offsetsReset, Group: id, Topic: r.Topic.Name})
+		}
+	}
+	for i := range changes {
+		changes[i].Old = audit.Unknown
+	}
+	return changes
 }

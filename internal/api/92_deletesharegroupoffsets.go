@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
 )
@@ -31,14 +32,16 @@ func (s *Server) deleteShareGroupOffsets(ctx context.Context, r *Request, req *k
 	} else {
 		errs, err = s.Groups.DeleteShareOffsets(ctx, req.GroupID, topics)
 	}
+	var changes []audit.Change
+	for i, t := range topics {
+		changes = appendOutcome(ctx, changes, offsetsDeleted(req.GroupID, t.Name, len(t.Partitions)), errorAt(errs, i, err))
+	}
+	s.audit(ctx, r, changes...)
 	if err != nil {
 		return &kmsg.DeleteShareGroupOffsetsResponse{ErrorCode: errcode.OfGroup(err), ErrorMessage: errcode.Message(err)}, nil
 	}
 	for i, t := range topics {
 		resp.Topics = append(resp.Topics, deletedShareTopic(t, errs[i]))
-		if errs[i] == nil {
-			s.audit(r, "offsets deleted", "group", req.GroupID, "topic", t.Name, "partitions", len(t.Partitions))
-		}
 	}
 	return resp, nil
 }

@@ -11,15 +11,12 @@ import (
 )
 
 // unregisterController removes the registration of a decommissioned controller.
-func (s *Server) unregisterController(ctx context.Context, r *Request, req *kmsg.UnregisterControllerRequest) (*kmsg.UnregisterControllerResponse, error) {
+func (s *Server) unregisterController(ctx context.Context, _ *Request, req *kmsg.UnregisterControllerRequest) (*kmsg.UnregisterControllerResponse, error) {
 	var err error
 	if req.ControllerID == s.NodeID && s.isActiveController() {
 		err = errcode.New(kerr.InvalidRequest, fmt.Sprintf("controller %d is the active controller and cannot be unregistered: stop it first", s.NodeID))
 	} else {
 		err = s.Controller.UnregisterController(ctx, req.ControllerID)
-	}
-	if err == nil {
-		s.audit(r, "controller unregistered", "controller", req.ControllerID)
 	}
 	return &kmsg.UnregisterControllerResponse{ErrorCode: errcode.Of(err), ErrorMessage: errcode.Message(err)}, nil
 }

@@ -27,6 +27,7 @@ type clusterCall struct {
 	tag   uint32
 	needs acl.Operation // on the cluster; perRequest leaves the authorization to serve
 	serve callHandler
+	trace trace
 
 	command      bool // it may wait for other nodes, and its response lists no brokers
 	onController bool // a controller listener serves it too
@@ -36,23 +37,24 @@ const perRequest acl.Operation = 0
 
 func clusterCalls() []clusterCall {
 	return []clusterCall{
-		{tag: extension.TierRebuildTag, needs: acl.Alter, serve: withJSON((*Server).serveTierRebuild), command: true},
-		{tag: extension.RegistryTag, needs: perRequest, serve: withJSON((*Server).serveRegistry), command: true},
-		{tag: extension.MirrorTag, needs: perRequest, serve: withJSON((*Server).serveMirror), command: true},
-		{tag: extension.UndeleteTag, needs: perRequest, serve: withJSON((*Server).serveDeleted), command: true},
-		{tag: extension.HoldsTag, needs: perRequest, serve: withJSON((*Server).serveHolds), command: true},
-		{tag: extension.EraseKeyTag, needs: perRequest, serve: withJSON((*Server).serveEraseKey), command: true},
-		{tag: extension.BackupReportTag, needs: acl.Describe, serve: withJSON((*Server).serveBackupReport), command: true},
-		{tag: extension.ClientsTag, needs: acl.Describe, serve: withJSON((*Server).serveClients)},
-		{tag: extension.DisconnectTag, needs: acl.Alter, serve: withJSON((*Server).serveDisconnect), command: true},
-		{tag: extension.DiagnosticsTag, needs: perRequest, serve: (*Server).serveDiagnostics, onController: true},
-		{tag: extension.ReadableSubjectsTag, needs: perRequest, serve: (*Server).serveReadableSubjects},
-		{tag: extension.GroupViewTag, needs: acl.ClusterAction, serve: (*Server).serveGroupView},
-		{tag: extension.SyncTimesTag, needs: acl.ClusterAction, serve: (*Server).serveSyncTimes},
-		{tag: extension.TimeSeriesTag, needs: acl.Describe, serve: (*Server).serveTimeSeries},
-		{tag: extension.ExplainTopicTag, needs: perRequest, serve: (*Server).explainTopic},
-		{tag: extension.ExplainGroupTag, needs: perRequest, serve: (*Server).explainGroup},
-		{tag: extension.ShareRepairsTag, needs: perRequest, serve: (*Server).serveShareRepairs},
+		{tag: extension.TierRebuildTag, trace: byHandler, needs: acl.Alter, serve: withJSON((*Server).serveTierRebuild), command: true},
+		{tag: extension.RegistryTag, trace: byHandler, needs: perRequest, serve: withJSON((*Server).serveRegistry), command: true},
+		{tag: extension.MirrorTag, trace: byHandler, needs: perRequest, serve: withJSON((*Server).serveMirror), command: true},
+		{tag: extension.UndeleteTag, trace: byHandler, needs: perRequest, serve: withJSON((*Server).serveDeleted), command: true},
+		{tag: extension.HoldsTag, trace: byHandler, needs: perRequest, serve: withJSON((*Server).serveHolds), command: true},
+		{tag: extension.EraseKeyTag, trace: byHandler, needs: perRequest, serve: withJSON((*Server).serveEraseKey), command: true},
+		{tag: extension.BackupReportTag, trace: noChange, needs: acl.Describe, serve: withJSON((*Server).serveBackupReport), command: true},
+		{tag: extension.ClientsTag, trace: noChange, needs: acl.Describe, serve: withJSON((*Server).serveClients)},
+		{tag: extension.HistoryTag, trace: noChange, needs: acl.Describe, serve: withJSON((*Server).serveHistory)},
+		{tag: extension.DisconnectTag, trace: byHandler, needs: acl.Alter, serve: withJSON((*Server).serveDisconnect), command: true},
+		{tag: extension.DiagnosticsTag, trace: noChange, needs: perRequest, serve: (*Server).serveDiagnostics, onController: true},
+		{tag: extension.ReadableSubjectsTag, trace: noChange, needs: perRequest, serve: (*Server).serveReadableSubjects},
+		{tag: extension.GroupViewTag, trace: noChange, needs: acl.ClusterAction, serve: (*Server).serveGroupView},
+		{tag: extension.SyncTimesTag, trace: noChange, needs: acl.ClusterAction, serve: (*Server).serveSyncTimes},
+		{tag: extension.TimeSeriesTag, trace: noChange, needs: acl.Describe, serve: (*Server).serveTimeSeries},
+		{tag: extension.ExplainTopicTag, trace: noChange, needs: perRequest, serve: (*Server).explainTopic},
+		{tag: extension.ExplainGroupTag, trace: noChange, needs: perRequest, serve: (*Server).explainGroup},
+		{tag: extension.ShareRepairsTag, trace: noChange, needs: perRequest, serve: (*Server).serveShareRepairs},
 	}
 }
 
@@ -130,6 +132,7 @@ func (s *Server) serveControllerCall(ctx context.Context, req *kmsg.AssignReplic
 		{tag: extension.UndeleteChangeTag, serve: func(b []byte) ([]byte, error) { return callJSON(ctx, b, s.Controller.ChangeDeleted) }},
 		{tag: extension.EndThrottlesTag, serve: func(b []byte) ([]byte, error) { return callJSON(ctx, b, s.Controller.EndThrottles) }},
 		{tag: extension.BackupReportTag, serve: func(b []byte) ([]byte, error) { return callJSON(ctx, b, s.Controller.RecordBackup) }},
+		{tag: extension.HistoryTag, serve: func(b []byte) ([]byte, error) { return callJSON(ctx, b, s.Controller.RecordChanges) }},
 	} {
 		body, found := extension.Find(&req.UnknownTags, call.tag)
 		if !found || len(req.Directories) > 0 {

@@ -2,13 +2,16 @@ package api
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/api/usage"
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
@@ -49,11 +52,12 @@ func (s *Server) serveClients(_ context.Context, r *Request, f extension.ClientF
 }
 
 // serveDisconnect answers extension.DisconnectTag.
-func (s *Server) serveDisconnect(_ context.Context, r *Request, user security.Principal) (int, error) {
+func (s *Server) serveDisconnect(ctx context.Context, r *Request, user security.Principal) (int, error) {
 	if r.Conn == nil {
 		return 0, errNotServed
 	}
 	closed := r.Conn.DisconnectUser(user)
-	s.audit(r, "user disconnected", "user", user, "connections", closed)
+	item := fmt.Sprintf("%s to broker %d", human.Count(closed, "connection"), s.NodeID)
+	s.audit(ctx, r, audit.Change{Action: "user disconnected", User: user, Item: item})
 	return closed, nil
 }

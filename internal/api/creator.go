@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/support/security"
 	"github.com/gregor-kafka/gregor/internal/support/statebudget"
@@ -20,14 +21,14 @@ func creatorOf(r *Request) statebudget.Creator {
 
 // onBehalfOf returns the context for the changes of the metadata that r causes.
 func (s *Server) onBehalfOf(ctx context.Context, r *Request) context.Context {
-	return controller.WithRequester(ctx, s.requester(creatorOf(r)))
+	return controller.WithRequester(ctx, s.requester(authorOf(r)))
 }
 
 // requester describes a client for the controller. Without an authorizer there are no super users, or else the topic
 // policy would apply to nobody.
-func (s *Server) requester(client statebudget.Creator) controller.Requester {
+func (s *Server) requester(client audit.Author) controller.Requester {
 	isSuper := s.Authorizer != nil && s.Authorizer.IsSuper(&security.Caller{Principal: client.Principal})
-	return controller.Requester{Creator: client, SuperUser: isSuper}
+	return controller.Requester{Author: client, SuperUser: isSuper}
 }
 
 // requesterBehind returns the client for which a broker has sent CreateTopics, or the zero value. The broker itself does
@@ -39,5 +40,5 @@ func (s *Server) requesterBehind(r *Request, req *kmsg.CreateTopicsRequest) cont
 	if !isTrusted || json.Unmarshal(body, &client) != nil {
 		return controller.Requester{}
 	}
-	return s.requester(statebudget.Creator{Principal: security.Principal(client.Principal), ClientID: client.ClientID})
+	return s.requester(audit.Author{Principal: security.Principal(client.Principal), Address: client.Address, ClientID: client.ClientID})
 }

@@ -4,7 +4,8 @@
 //
 // # Rules
 //
-//   - One row of the table in apis.go describes an API: its versions, handler, listeners, forwarding and ACL rule.
+//   - One row of the table in apis.go describes an API: its versions, handler, listeners, forwarding, ACL rule, and
+//     how it gets into the history of changes (audit.go).
 //     ApiVersions advertises that table, except for the APIs that Kafka also serves without advertising them.
 //   - This package opens no connections; requests to other nodes are sent by package rpc. No lower layer calls it.
 //   - Produce and Fetch are parsed and encoded by hand, without an allocation per partition, which tests check with

@@ -2,10 +2,12 @@ package api
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
@@ -27,7 +29,8 @@ func (s *Server) serveEraseKey(ctx context.Context, r *Request, order extension.
 		return extension.EraseReport{Obstacle: err.Error()}, nil
 	}
 	if order.Until > 0 { // the key is left out, because the log would keep it
-		s.audit(r, "key erased", "partition", p.String(), "tombstone_offset", order.Until-1)
+		item := fmt.Sprintf("partition %d, tombstone at offset %d, broker %d", p.Partition, order.Until-1, s.NodeID)
+		s.audit(ctx, r, audit.Change{Action: "key erased", Topic: p.Topic, Item: item})
 	}
 	return extension.EraseReport{Erased: true}, nil
 }

@@ -115,18 +115,18 @@ func (s *Server) forwardOnce(ctx context.Context, a *api, r *Request, w *wire.Re
 
 // changesMetadata reports whether an API is one of the controller's, other than a query.
 func (a *spec) changesMetadata() bool {
-	return a.route == forwarded && a.key != kmsg.DescribeQuorum && a.key != kmsg.ListPartitionReassignments
+	return a.route == forwarded && a.trace != noChange
 }
 
 // awaitOwnChange waits until this broker has applied a change that the active controller has confirmed, so that the client's
 // next request sees it. The change is committed either way, so the end of the wait is not an error.
-func (s *Server) awaitOwnChange(ctx context.Context) {
+func (s *Server) awaitOwnChange(ctx context.Context) (applied bool) {
 	if s.CatchUp == nil {
-		return
+		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, ownChangeMax)
 	defer cancel()
-	_ = s.CatchUp(ctx)
+	return s.CatchUp(ctx) == nil
 }
 
 // sendToController forwards a request in the way that its API requires, and returns the body of the response.

@@ -3,9 +3,11 @@ package api
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
@@ -35,7 +37,7 @@ func (s *Server) serveMirror(ctx context.Context, r *Request, request mirroring.
 		return mirroring.Response{Error: reason}, nil
 	}
 	response := s.Mirrors(ctx, request)
-	s.auditMirror(r, request, response)
+	s.auditPolled(ctx, r, describeMirrorCommand(request, response)...)
 	return response, nil
 }
 
@@ -53,16 +55,26 @@ func (s *Server) mirrorDeletionDenial(ctx context.Context, r *Request, request m
 	return current.Error
 }
 
-// auditMirror logs a user's command that has changed a mirror.
-func (s *Server) auditMirror(r *Request, request mirroring.Request, response mirroring.Response) {
-	if !request.Execute || request.Local != nil || request.Action.Reads() || request.Action == mirroring.Append || response.Error != "" {
-		return
+// describeMirrorCommand returns the changes of a user's command. It leaves out the definition, which has credentials.
+func describeMirrorCommand(request mirroring.Request, response mirroring.Response) []audit.Change {
+	action := request.Action
+	alwaysExecutes := action == mirroring.Pause || action == mirroring.Resume
+	isCommand := request.Local == nil && !action.Reads() && action != mirroring.Append
+	executed := (request.Execute || alwaysExecutes) && response.Error == ""
+	if !isCommand || !executed {
+		return nil
 	}
-	args := []any{"action", request.Action, "mirror", request.Name}
+	mirror := "mirror " + request.Name
+	changes := []audit.Change{{Action: "mirror command executed", Item: mirror, New: strings.TrimSpace(string(action) + " " + request.Topics)}}
+	for _, t := range request.Restored {
+		changes = append(changes, audit.Change{Action: "restore started", Topic: t.Name, Item: mirror})
+	}
 	if d := response.Deletion; d != nil {
-		args = append(args, "deletedTopics", d.Deleted)
+		for _, name := range d.Deleted {
+			changes = append(changes, audit.Change{Action: "topic deleted", Topic: name, Item: mirror})
+		}
 	}
-	s.audit(r, "mirror command executed", args...)
+	return changes
 }
 
 // restoreDenialsMax limits the missing permissions that one response lists.

@@ -162,7 +162,7 @@ func (e *inactiveController) UpdateFeatures(context.Context, []controller.Featur
 	return e.reject()
 }
 
-func (e *inactiveController) CreateACLs(context.Context, []acl.Binding) ([]controller.ACLResult, error) {
+func (e *inactiveController) CreateACLs(context.Context, []acl.Binding) ([]error, error) {
 	return nil, &controller.Error{Kind: controller.NotController}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
 	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
 )
@@ -28,7 +29,7 @@ func (s *Server) reportDisks(req *kmsg.AssignReplicasToDirsRequest, encoded []by
 }
 
 // commandRepair carries out the command in an AlterPartitionReassignments request.
-func (s *Server) commandRepair(ctx context.Context, req *kmsg.AlterPartitionAssignmentsRequest, command string, resp *kmsg.AlterPartitionAssignmentsResponse) error {
+func (s *Server) commandRepair(ctx context.Context, r *Request, req *kmsg.AlterPartitionAssignmentsRequest, command string, resp *kmsg.AlterPartitionAssignmentsResponse) error {
 	run := map[string]func(context.Context) ([]selfrepair.Cause, error){selfrepair.Cancel: s.Repair.Cancel, selfrepair.Resume: s.Repair.Resume}[command]
 	if run == nil || len(req.Topics) > 0 {
 		resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, new(fmt.Sprintf("self-repair command %.40q: want cancel or resume, in a request without topics", command))
@@ -39,6 +40,7 @@ func (s *Server) commandRepair(ctx context.Context, req *kmsg.AlterPartitionAssi
 		resp.ErrorCode, resp.ErrorMessage = errcode.Of(err), errcode.Message(err)
 		return nil
 	}
+	s.audit(ctx, r, audit.Change{Action: "self-repair command executed", Item: command})
 	return setRepairTag(&resp.UnknownTags, causes)
 }
 

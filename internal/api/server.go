@@ -28,6 +28,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/sharestate"
 	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/extension/bestlog"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/extension/timeseries"
@@ -92,6 +93,8 @@ type Deps struct {
 	Now          func() time.Time // defaults to time.Now
 	Random       io.Reader        // for client instance IDs; must not fail; defaults to the host's
 	Logger       *slog.Logger     // nil discards the log
+
+	RecordChanges audit.Recorder // nil only logs them
 
 	ShareCoordinator *sharestate.Coordinator
 	Shares           *share.Manager // share sessions and share partitions
@@ -164,12 +167,13 @@ type Controller interface {
 	ChangeDeleted(context.Context, undeletestate.Change) (undeletestate.Result, error)
 	EndThrottles(context.Context, extension.EndThrottles) (int, error)
 	RecordBackup(context.Context, extension.BackupReport) (extension.LastBackup, error)
+	RecordChanges(context.Context, []audit.Entry) (int, error)
 	ChangeDrains(context.Context, extension.DrainChange) error
 	PendingElections(ctx context.Context, partitions []topic.Partition, withReplicas bool) ([]bestlog.Status, error)
 	AlterReassignments(ctx context.Context, list []controller.Reassignment, mayResize bool) ([]error, error)
 	AlterClientQuotas(ctx context.Context, list []controller.QuotaChange, validateOnly bool) ([]error, error)
 	AlterConfigs(ctx context.Context, resources []controller.AlterConfig, validateOnly bool) ([]error, error)
-	CreateACLs(ctx context.Context, list []acl.Binding) ([]controller.ACLResult, error)
+	CreateACLs(ctx context.Context, list []acl.Binding) ([]error, error)
 	DeleteACLs(ctx context.Context, filters []acl.Filter) ([][]acl.Binding, error)
 	UnregisterBroker(ctx context.Context, broker int32) error
 	StoreApplied(ctx context.Context, req extension.AppliedRequest) ([]string, error)
@@ -207,6 +211,8 @@ type Server struct {
 	verificationSetting atomic.Pointer[verificationSetting] // see verificationEnabled
 
 	requestMemoryMax atomic.Int64 // see setMemory
+
+	lastPolled atomic.Pointer[polledCommand]
 
 	firstBatches dueFirstBatches
 	oldClients   oldClients
@@ -249,6 +255,9 @@ func newServer(d Deps, forControllers bool) *Server {
 	}
 	if d.Logger == nil {
 		d.Logger = slog.New(slog.DiscardHandler)
+	}
+	if d.RecordChanges == nil {
+		d.RecordChanges = rpc.NewChangeRecorder(d.Now, d.Logger, false).Record
 	}
 	if d.Telemetry == nil {
 		d.Telemetry = telemetry.NewReceiver(telemetry.LimitsOf(d.Config(), d.TelemetryMemory), d.Metadata, d.Now, d.Logger)
@@ -436,7 +445,7 @@ func (s *Server) callPermitted(ctx context.Context, a *api, r *Request, req kmsg
 		s.logDisabled(r, errReadOnly)
 		return a.failChange(req, errReadOnly), nil
 	}
-	if a.route == forwarded {
+	if a.trace == byController {
 		ctx = s.onBehalfOf(ctx, r)
 	}
 	complete := s.protectInternalTopics(r, req)

@@ -1,12 +1,15 @@
 package api
 
 import (
+	"context"
 	"encoding/json"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/api/inspect"
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 )
 
@@ -22,7 +25,7 @@ func (s *Server) listSetAside(req, resp *kmsg.Tags) error {
 }
 
 // removeSetAside serves extension.SetAsideTag of AlterReplicaLogDirs.
-func (s *Server) removeSetAside(r *Request, req, resp *kmsg.Tags) {
+func (s *Server) removeSetAside(ctx context.Context, r *Request, req, resp *kmsg.Tags) {
 	path, requested := extension.Find(req, extension.SetAsideTag)
 	if !requested {
 		return
@@ -31,7 +34,7 @@ func (s *Server) removeSetAside(r *Request, req, resp *kmsg.Tags) {
 	if err := s.Logs.RemoveSetAside(string(path), discard.Requested); err != nil {
 		failure = []byte(err.Error())
 	} else {
-		s.audit(r, "set-aside data removed", "path", string(path))
+		s.audit(ctx, r, audit.Change{Action: "set-aside data removed", Item: fmt.Sprintf("broker %d, %s", s.NodeID, path)})
 	}
 	resp.Set(extension.SetAsideTag, failure)
 }

@@ -20,6 +20,7 @@ type spec struct {
 	handler  handler
 	route    route
 	acl      aclRule
+	trace    trace
 
 	unlisted         bool  // served, but advertised only while the cluster has a client metrics subscription
 	kafka4Min        int16 // the oldest version that Kafka 4 serves (KIP-896); set where old clients are counted
@@ -118,6 +119,10 @@ func (a *spec) resolve() (err error) {
 		return fmt.Errorf("versions %d to %d are not within 0 to %d", a.min, a.max, req.MaxVersion())
 	case a.acl.isEmpty():
 		return errors.New("no ACL rule")
+	case a.trace == 0:
+		return errors.New("no trace")
+	case a.trace == byController && a.route != forwarded:
+		return errors.New("the controller cannot trace a request that it does not get")
 	}
 	if a.check, err = a.acl.resolve(req); err != nil {
 		return err

@@ -30,6 +30,8 @@ func TestInvalidRows(t *testing.T) {
 	f(kmsg.Heartbeat, "the handler takes *kmsg.HeartbeatRequest", func(a *spec) { a.key = kmsg.LeaveGroup })
 	f(kmsg.Heartbeat, "versions 0 to 99", func(a *spec) { a.max = 99 })
 	f(kmsg.Heartbeat, "no ACL rule", func(a *spec) { a.acl = aclRule{} })
+	f(kmsg.Heartbeat, "no trace", func(a *spec) { a.trace = 0 })
+	f(kmsg.Heartbeat, "cannot trace", func(a *spec) { a.trace = byController })
 	f(kmsg.Heartbeat, `no string field "TransactionalID"`, func(a *spec) { a.acl.request = onTransactionalID(acl.Write) })
 	f(kmsg.OffsetForLeaderEpoch, `OffsetForLeaderEpochRequest has no list field "Topic"`, func(a *spec) { a.acl.items = "Topic" })
 	f(kmsg.OffsetForLeaderEpoch, `no list field ""`, func(a *spec) { a.acl.items = "" })

@@ -121,6 +121,7 @@ type Broker struct {
 	failovers    *controller.FailoverTimes
 	repairer     *controller.Repairer // nil unless the node is a controller of a multi-node cluster
 	topicCreator *rpc.TopicCreator
+	changes      *rpc.ChangeRecorder
 	firstUsers   *firstusers.Users
 
 	// The other nodes.
@@ -177,7 +178,9 @@ func startOnce(ctx context.Context, o Options) (*Broker, error) {
 	if b.firstUsers, err = firstusers.Parse(o.AddSCRAM, o.Config); err != nil {
 		return nil, err
 	}
+	b.changes = rpc.NewChangeRecorder(b.env.Now, b.logger, !b.isReadOnly())
 	b.channels = channels.New(b.env, b.logger, &b.started)
+	b.channels.RecordChanges = b.changes.Record
 	b.setState(web.Starting)
 	o.Config = withNodeID(o.Config, b.env)
 	if b.isReadOnly() {

@@ -86,6 +86,8 @@ func (b *Broker) newAPI() *api.Server {
 
 		NodePassword: b.channels.NodePassword,
 
+		RecordChanges: b.changes.Record,
+
 		Holds:      b.serveHolds,
 		EraseKey:   b.cleaner.EraseKey,
 		Health:     b.describeHealth,

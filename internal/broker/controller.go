@@ -60,6 +60,7 @@ func (b *Broker) startQuorum(_ context.Context, c *config.Broker) error {
 	if b.mode.Clustered() {
 		b.controller = b.joinQuorum(c, control)
 	}
+	b.started.Background("history of changes", func(ctx context.Context) { b.changes.Run(ctx, b.controller.RecordChanges) })
 	b.topicCreator = rpc.NewTopicCreator(b.controller, rpc.ControllerWait(b.mode.Clustered()), b.logger)
 	b.firstUsers.Offer(firstusers.Options{
 		Mode: b.mode, Quorum: q, Controller: control, Member: b.member, Logger: b.logger,

@@ -37,7 +37,7 @@ func (b *Broker) makeKeeper(context.Context, *config.Broker) error {
 		Peers:         b.links.NewQueryPeers("undelete", "connections for undeletes"),
 		RemoteDeleted: b.tier.DeletedEnd, RemoteExpired: b.tier.ExpiredUnder, StoreFormer: b.rollback.Store,
 		Replica: func(p topic.Partition) (*replica.Partition, error) { return b.replicas.Partition(p) },
-		Holds:   b.isHeld, Now: b.env.Now, Logger: b.logger,
+		Holds:   b.isHeld, Now: b.env.Now, Logger: b.logger, RecordChanges: b.changes.Record,
 	})
 	b.settings.UseFormer(b.deleted)
 	return nil

@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quota"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
@@ -198,9 +197,9 @@ func BenchmarkChangeOfOneACL(b *testing.B) {
 				pattern := acl.Pattern{Type: acl.Topic, Kind: acl.Literal, Name: fmt.Sprint("t", i)}
 				return acl.Binding{Pattern: pattern, Principal: security.User(fmt.Sprint("u", i)), Host: "*", Operation: acl.Read, Permission: acl.Allow}
 			}
-			create := func(list ...acl.Binding) []controller.ACLResult {
+			create := func(list ...acl.Binding) []error {
 				results, err := node.controller.CreateACLs(b.Context(), list)
-				if err != nil || !results[0].Created {
+				if err != nil || results[0] != nil {
 					b.Fatal(results, err)
 				}
 				return results

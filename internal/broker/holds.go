@@ -2,8 +2,10 @@ package broker
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/support/problem"
@@ -51,7 +53,15 @@ func (b *Broker) serveHolds(ctx context.Context, caller security.Caller, r hold.
 			h.Accept, h.Remedy = nil, "accept the registry's hold "+schemas[0].ID+" first, so that it skips the lost IDs"
 		}
 	}
-	return hold.Serve(ctx, r, list, b.logger.With("principal", caller.Principal))
+	response := hold.Serve(ctx, r, list, b.logger.With("principal", caller.Principal))
+	var accepted []audit.Change
+	for _, h := range list {
+		if _, failed := response.Failed[h.ID]; !failed && slices.Contains(r.Accept, h.ID) {
+			accepted = append(accepted, audit.Change{Action: "loss accepted", Topic: h.Topic, Item: fmt.Sprintf("broker %d, hold %s", b.NodeID(), h.ID)})
+		}
+	}
+	b.changes.Record(ctx, audit.AuthorOf(caller), accepted...)
+	return response
 }
 
 // needsOperator is replica.Manager.NeedsOperator, and may also be called during startup.

@@ -57,11 +57,19 @@ func (b *Broker) joinQuorum(c *config.Broker, own *controller.Controller) metada
 			NodeID: b.NodeID(), ClusterID: clusterID, Mode: b.mode, Config: b.settings.Now, Metadata: b.quorum.Image, Logger: b.logger,
 			Controller: own, Active: rpc.Forwarder{ActiveController: m.Active}, Brokers: own, Partitions: own, Repair: b.repairer, Quorum: b.quorum, Authorizer: b.channels.Authorizer,
 			Quotas: b.quotas, LookupNetIP: b.env.Network.LookupNetIP, FollowMemory: b.followMemory, Health: b.describeHealth,
-			NodeProblems: b.recovery.Agent.NodeProblems, Diagnose: b.diagnostics.Get,
+			NodeProblems: b.recovery.Agent.NodeProblems, Diagnose: b.diagnostics.Get, RecordChanges: b.changes.Record,
 		}))
 	}
 	b.started.OnStop("connection to the controller", m.Active.Channel.Close)
-	return &clusterNode{b, &rpc.ClusterController{Controller: own, Active: m.Active, ClusterID: clusterID, NodeID: b.NodeID(), BrokerEpoch: func() int64 { return b.lifecycle.Epoch() }}}
+	return &clusterNode{b, &rpc.ClusterController{Controller: own, Active: m.Active, ClusterID: clusterID, NodeID: b.NodeID(), BrokerEpoch: b.brokerEpoch}}
+}
+
+// brokerEpoch returns the epoch of this broker's registration, or -1 on a dedicated controller.
+func (b *Broker) brokerEpoch() int64 {
+	if b.lifecycle == nil {
+		return -1
+	}
+	return b.lifecycle.Epoch()
 }
 
 // A clusterNode is the metadataController of a multi-node cluster. It sends requests to the active controller, and

@@ -210,6 +210,7 @@ func (b *Broker) makeRegistry(_ context.Context, c *config.Broker) error {
 		Current: b.metadataCurrent, Connections: b.pools.Descriptors.Registry, Now: b.env.Now, ReadOnly: b.isReadOnly(),
 		TierMayHaveRival: func() bool { return b.tier.MayHaveRival() },
 		Holds:            b.isHeld,
+		RecordChanges:    b.changes.Record,
 		Memory:           b.pools.Registry(c),
 	})
 	b.tier.BackUpSchemas(b.registry.Snapshot)

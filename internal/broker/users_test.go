@@ -202,8 +202,8 @@ func TestChangesAreLogged(t *testing.T) {
 		f.Must(f.alter(client, 1, "ssl.keystore.location", "next"))
 		for _, line := range []string{
 			`"ACL created" .*User:ann.*Read.* by=User:admin`, `"ACL deleted" .*User:ann.*Read.* by=User:admin`,
-			`"SCRAM credential set" .*user=ann mechanism=SCRAM-SHA-256 by=User:admin`, `"SCRAM credential removed" .*user=ann mechanism=SCRAM-SHA-256 by=User:admin`,
-			`"dynamic broker configs changed" .*listener.name.l.ssl.keystore.location.* by=User:admin`, `"loaded new TLS certificates" .*listener=L`,
+			`"password added" .*user=User:ann item=SCRAM-SHA-256 by=User:admin`, `"password removed" .*user=User:ann item=SCRAM-SHA-256 by=User:admin`,
+			`"config changed" .*listener.name.l.ssl.keystore.location.* by=User:admin`, `"loaded new TLS certificates" .*listener=L`,
 		} {
 			if got := regexp.MustCompile("level=INFO msg="+line).FindAllString(f.logged(), -1); len(got) != 1 {
 				t.Errorf("%s: got %q, want one line", line, got)

@@ -61,22 +61,16 @@ func SelectACLs(img *metadata.Image, f *acl.Filter) iter.Seq[*metadata.AccessCon
 	}
 }
 
-// An ACLResult is the result of creating one ACL.
-type ACLResult struct {
-	Created bool // false if it already existed
-	Err     error
-}
-
-// CreateACLs adds the ACLs that are valid and new, and returns a result for each. (Kafka class AclControlManager.)
-func (c *Controller) CreateACLs(ctx context.Context, list []acl.Binding) ([]ACLResult, error) {
-	return c.decideWithinMemory(ctx, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, []ACLResult, error) {
+// CreateACLs adds the ACLs that are valid and new, and returns an error or nil for each. (Kafka class AclControlManager.)
+func (c *Controller) CreateACLs(ctx context.Context, list []acl.Binding) ([]error, error) {
+	return c.decideWithinMemory(ctx, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, []error, error) {
 		return createACLs(img, list, g)
 	})
 }
 
 func createACLs(
 	img *metadata.Image, list []acl.Binding, g decisionContext,
-) (records []metadata.Record, results []ACLResult, _ error) {
+) (records []metadata.Record, results []error, _ error) {
 	// A broker that cannot enforce ACLs stops when the first one appears, and a request must not cause that outage.
 	if ids := accessstate.WithoutAuthorizer(img); ids != nil {
 		return nil, nil, reject(SecurityDisabled, "No Authorizer is configured on the brokers %v, so they would not enforce "+
@@ -87,18 +81,17 @@ func createACLs(
 	for _, b := range list {
 		missing[b] = findACL(img, b) == nil
 	}
-	results = make([]ACLResult, len(list))
+	results = make([]error, len(list))
 	for i, b := range list {
 		switch err := b.Check(); {
 		case err != nil:
-			results[i].Err = reject(InvalidRequest, "%v", err)
+			results[i] = reject(InvalidRequest, "%v", err)
 		case b.HasBlock() && img.Feature(metadata.MetadataVersion) < metadata.Level4_4IV1:
-			results[i].Err = reject(UnsupportedVersion,
+			results[i] = reject(UnsupportedVersion,
 				"CIDR-based ACL host patterns require metadata version 4.4-IV1 or higher.")
 		case missing[b]:
 			// The request may name the ACL again, and Kafka rejects a second record with the same ACL.
 			delete(missing, b)
-			results[i].Created = true
 			records = append(records, aclRecord(uuid.From(source), b))
 		}
 	}

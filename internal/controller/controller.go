@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller/clocks"
 	"github.com/gregor-kafka/gregor/internal/controller/liveness"
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum"
@@ -285,7 +286,8 @@ type decision[A any] func(*metadata.Image, decisionContext) ([]metadata.Record, 
 type proposal[A any] struct {
 	response  A
 	rejection error
-	changes   bool // it has records
+	changes   bool        // it has records
+	entry     audit.Entry // what its records do for a client
 	wait      func(context.Context) error
 	err       error // the records could not be proposed
 }
@@ -306,7 +308,9 @@ func (c *Controller) decide[A any](ctx context.Context, validateOnly bool, d dec
 		return response, notController(err)
 	}
 	// A rejection waits too, because it may depend on proposals that never commit.
-	switch err := v.wait(ctx); {
+	err = v.wait(ctx)
+	c.logChanges(ctx, &v.entry, err)
+	switch {
 	case v.changes && errors.Is(err, quorum.ErrOutcomeUnknown):
 		return response, reject(OutcomeUnknown, "%v", err)
 	case err != nil:
@@ -341,7 +345,8 @@ func propose[A any](ctx context.Context, c *Controller, validateOnly bool, d dec
 			invariant.Assert(checkRemovedTopics(tail.Image, records))
 		}
 		v.changes = len(records) > 0
-		v.wait, v.err = c.opts.Quorum.Propose(ctx, tail, records)
+		v.entry = describeDecision(tail.Image, records, RequesterOf(ctx).Author, g.now)
+		v.wait, v.err = c.opts.Quorum.Propose(ctx, tail, appendEntry(records, &v.entry))
 		if errors.Is(v.err, quorum.ErrStale) {
 			continue // the records may be wrong for the newer metadata
 		}

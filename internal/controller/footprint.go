@@ -37,7 +37,8 @@ func (c *Controller) decideWithinMemory[A any](ctx context.Context, validateOnly
 			}
 			return records, response, nil
 		})
-	by := RequesterOf(ctx).Creator // so that health can say who fills the metadata
+	client := RequesterOf(ctx) // so that health can say who fills the metadata
+	by := statebudget.Creator{Principal: client.Principal, ClientID: client.ClientID}
 	c.opts.Memory.Note(growth, by)
 	if full != nil {
 		c.opts.Memory.Warn(c.opts.Logger, fmt.Errorf("%w: %w", statebudget.ErrFull, full), by)

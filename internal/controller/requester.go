@@ -3,12 +3,13 @@ package controller
 import (
 	"context"
 
-	"github.com/gregor-kafka/gregor/internal/support/statebudget"
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 )
 
-// A Requester is the client for which a change is made. It is zero for a change that a broker makes for itself.
+// A Requester is the client for which a change is made, and which the history names. It is zero for a change that a
+// broker makes for itself.
 type Requester struct {
-	statebudget.Creator
+	audit.Author
 
 	SuperUser bool // super.users lists it, so the topic policy does not apply
 }

@@ -12,6 +12,7 @@
 //
 // # Subpackages
 //
+//	audit                  the history of changes
 //	bestlog                the reports and the decision of best-log elections
 //	selfrepair             the disk reports, status and commands of self-repair
 //	mirroring, undeletion  the requests of gregor mirror and gregor topics undelete

@@ -41,6 +41,7 @@ type edit struct {
 	acls       keyedEdit[uuid.UUID, AccessControlEntryRecord]
 	scram      keyedEdit[ScramKey, UserScramCredentialRecord]
 	tokens     keyedEdit[string, DelegationTokenRecord]
+	changes    cowEdit[int64, string]
 
 	removedScram []ScramKey // in the order of the records
 
@@ -58,8 +59,8 @@ func newEdit(before *Image) *edit {
 	return &edit{
 		before: before, img: &img, delta: &Delta{Before: before, After: &img},
 		topics: editOf(before.topics), topicIDs: editOf(before.topicIDs), collisions: editOf(before.collisions), configs: editOf(before.configs),
-		origins: editOf(before.origins),
-		quotas:  editKeys(before.clientQuotas), acls: editKeys(before.acls), scram: editKeys(before.scram), tokens: editKeys(before.tokens),
+		origins: editOf(before.origins), changes: editOf(before.changes.entries),
+		quotas: editKeys(before.clientQuotas), acls: editKeys(before.acls), scram: editKeys(before.scram), tokens: editKeys(before.tokens),
 		ownedTopics: map[*Topic]bool{}, pending: map[*Topic]map[int32]*Partition{},
 		ownedConfigs: map[ConfigResource]bool{}, changed: map[string]bool{}, brokers: map[int32]bool{}, ownedFollowers: map[int32]bool{},
 	}
@@ -126,6 +127,7 @@ func (e *edit) apply(r Record) error {
 	case *ZkMigrationStateRecord:
 		e.img.zkMigration = r
 	case *NoOpRecord:
+		e.addChanges(r)
 	case *BeginTransactionRecord, *EndTransactionRecord, *AbortTransactionRecord:
 		return errors.New("transaction markers must be resolved by Transactions first")
 	default:
@@ -484,6 +486,7 @@ func (e *edit) finish(offset int64, epoch int32) (*Image, *Delta, error) {
 	img.Offset, img.Epoch = offset, epoch
 	img.topics, img.topicIDs = e.topics.cowMap, e.topicIDs.cowMap
 	img.collisions, img.configs, img.origins = e.collisions.cowMap, e.configs.cowMap, e.origins.cowMap
+	img.changes.entries = e.changes.cowMap
 	img.clientQuotas, d.ClientQuotas = e.quotas.done(cmp.Compare)
 	img.acls, d.ACLs = e.acls.done(uuid.Compare)
 	img.scram, d.Scram = e.scram.done(ScramKey.Compare)

@@ -49,6 +49,7 @@ type Image struct {
 	footprint    Footprint
 	scram        cowMap[ScramKey, *UserScramCredentialRecord]
 	tokens       cowMap[string, *DelegationTokenRecord]
+	changes      changeList
 	zkMigration  *ZkMigrationStateRecord // kept so that snapshots preserve it
 }
 

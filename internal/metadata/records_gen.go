@@ -1208,6 +1208,7 @@ func (r *RemoveAccessControlEntryRecord) decode(d *decoder, version int16) {
 
 // NoOpRecord is the record with API key 20, versions 0 to 0.
 type NoOpRecord struct {
+	Changes []byte
 }
 
 // NewNoOpRecord returns a record with Kafka's defaults.
@@ -1224,11 +1225,22 @@ func (r *NoOpRecord) setDefaults() {
 }
 
 func (r *NoOpRecord) appendTo(b []byte, version int16) []byte {
-	return append(b, 0) // no tagged fields
+	var tags tagSection
+	if len(r.Changes) > 0 {
+		body := tags.begin()
+		body = appendBytes(body, r.Changes)
+		tags.end(26530, body)
+	}
+	return tags.appendTo(b)
 }
 
 func (r *NoOpRecord) decode(d *decoder, version int16) {
-	d.skipTags()
+	for tag := range d.tags() {
+		switch tag {
+		case 26530:
+			r.Changes = d.readBytes()
+		}
+	}
 }
 
 // ZkMigrationStateRecord is the record with API key 21, versions 0 to 0.

@@ -16,7 +16,7 @@ func (i *Image) Records() iter.Seq[Record] {
 	return func(yield func(Record) bool) {
 		for _, part := range []iter.Seq[Record]{
 			i.featureRecords(), i.clusterRecords(), i.topicRecords(), i.configRecords(), i.quotaRecords(),
-			i.producerRecords(), i.securityRecords(),
+			i.producerRecords(), i.securityRecords(), i.changeRecords(),
 		} {
 			for r := range part {
 				if !yield(r) {

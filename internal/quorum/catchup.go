@@ -103,6 +103,6 @@ func changesImage(entry *raft.Log) bool {
 	if err != nil || len(records) != 1 {
 		return true
 	}
-	_, isNoOp := records[0].(*metadata.NoOpRecord)
-	return !isNoOp
+	noOp, isNoOp := records[0].(*metadata.NoOpRecord)
+	return !isNoOp || len(noOp.Changes) > 0
 }

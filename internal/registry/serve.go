@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/registry/host"
 	"github.com/gregor-kafka/gregor/internal/registry/model"
 	"github.com/gregor-kafka/gregor/internal/registry/store"
@@ -197,8 +198,7 @@ func (s *Service) execute(ctx context.Context, c *call) (extension.RegistryRespo
 		return s.write(ctx, func(r *model.Registry, change *store.Change, loss string) error { return decide(task, r, change, loss) })
 	})
 	if err == nil && changed {
-		s.node.Logger.Info("changed the schema registry", "request", c.route.method+" "+c.route.pattern, "subject", c.subject,
-			"version", c.number, "permanent", c.flag("permanent"), "by", c.caller.Principal, "host", c.caller.Addr)
+		s.node.RecordChanges(ctx, audit.AuthorOf(c.caller), c.describe())
 	}
 	return success(body), err
 }

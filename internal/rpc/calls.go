@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
 	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
@@ -132,4 +133,13 @@ var ErrNoBackupReports = errors.New("the active controller runs Apache Kafka or 
 func (c *ClusterController) RecordBackup(ctx context.Context, r extension.BackupReport) (extension.LastBackup, error) {
 	call := jsonCall{tag: extension.BackupReportTag, unsupported: ErrNoBackupReports}
 	return c.askController(ctx, call, r, c.Controller.RecordBackup)
+}
+
+// errNoHistory is the result of RecordChanges if the active controller does not know the call.
+var errNoHistory = errors.New("the active controller runs Apache Kafka or an earlier release")
+
+// RecordChanges sends entries of the history to the active controller.
+func (c *ClusterController) RecordChanges(ctx context.Context, entries []audit.Entry) (int, error) {
+	call := jsonCall{tag: extension.HistoryTag, unsupported: errNoHistory, once: true}
+	return c.askController(ctx, call, entries, c.Controller.RecordChanges)
 }

@@ -38,7 +38,7 @@ func (c *ClusterController) CreateTopics(ctx context.Context, topics []controlle
 	}
 	req := createTopicsOf(topics, validateOnly)
 	if by := controller.RequesterOf(ctx); by.Principal != "" {
-		client := extension.Requester{Principal: string(by.Principal), ClientID: by.ClientID}
+		client := extension.Requester{Principal: string(by.Principal), ClientID: by.ClientID, Address: by.Address}
 		encoded, _ := json.Marshal(client) // its types cannot fail
 		req.UnknownTags.Set(extension.RequesterTag, encoded)
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
@@ -120,7 +121,7 @@ func (k *Keeper) purge(ctx context.Context, by security.Caller, r *undeletion.Re
 	case undeletestate.Holds(k.applied.Load(), r.ID):
 		return errors.New("the topic with this ID is not deleted, or has another name")
 	case t != nil:
-		k.o.Logger.Info("purged a deleted topic", "topic", t.Name, "id", t.ID, "by", by.Principal, "host", by.Addr)
+		k.o.RecordChanges(ctx, audit.AuthorOf(by), audit.Change{Action: "deleted topic purged", Topic: t.Name, Item: "ID " + t.ID.String()})
 	}
 	return nil
 }
@@ -161,7 +162,10 @@ func (k *Keeper) undelete(ctx context.Context, by security.Caller, r *undeletion
 	}
 	result.Undeleted.Warnings = append(result.Undeleted.Warnings, warnings...)
 	if !r.ValidateOnly {
-		k.o.Logger.Info("undeleted a topic", "topic", r.As, "former name", t.Name, "id", t.ID, "by", by.Principal, "host", by.Addr, "warnings", result.Undeleted.Warnings)
+		k.o.RecordChanges(ctx, audit.AuthorOf(by), describeUndeletion(t, r.As)...)
+		if w := result.Undeleted.Warnings; len(w) > 0 {
+			k.o.Logger.Info("a topic was undeleted with warnings", "topic", r.As, "warnings", w)
+		}
 	}
 	return result.Undeleted, nil
 }
@@ -232,4 +236,13 @@ func (k *Keeper) describeLogs(ctx context.Context, r *undeletion.Request) (list 
 		})
 	}
 	return list, nil
+}
+
+// describeUndeletion has a change for each name, so that the history of either topic shows it.
+func describeUndeletion(t *undeletestate.Topic, as string) []audit.Change {
+	changes := []audit.Change{{Action: "topic undeleted", Topic: as, Item: "ID " + t.ID.String()}}
+	if as != t.Name {
+		changes = append(changes, audit.Change{Action: "topic undeleted under another name", Topic: t.Name, Item: changes[0].Item})
+	}
+	return changes
 }

@@ -49,7 +49,7 @@ func TestCommands(t *testing.T) {
 	timeout := errors.New("timeout")
 
 	purge := undeletion.Request{Action: undeletion.Purge, Topic: "a", ID: idOf("a")}
-	row("purge", does(purged, undeletestate.Result{}), purge, "purge:a", "", ".*purged a deleted topic.*by=User:alice.*")
+	row("purge", does(purged, undeletestate.Result{}), purge, "purge:a", "", ".*deleted topic purged.*by=User:alice.*")
 	row("purge again", purged, purge, "", "", "")
 	row("purge of an undeleted topic", undeleted, purge, "", ".*is not deleted.*", "")
 	row("purge under another name", nothing, undeletion.Request{Action: undeletion.Purge, Topic: "b", ID: idOf("a")}, "", ".*has another name", "")
@@ -61,7 +61,7 @@ func TestCommands(t *testing.T) {
 	undelete, done := undeletion.Request{Action: undeletion.Undelete, Topic: "a", ID: idOf("a"), As: "a"}, undeletestate.Result{Undeleted: new(undeletion.Undeleted)}
 	dryRun := undelete
 	dryRun.ValidateOnly = true
-	row("undelete", does(undeleted, done), undelete, "undelete:a", "", ".*undeleted a topic.*by=User:alice.*")
+	row("undelete", does(undeleted, done), undelete, "undelete:a", "", ".*topic undeleted.*by=User:alice.*")
 	row("dry run", responds(done, nil), dryRun, "undelete:a", "", "")
 	row("dry run times out", responds(undeletestate.Result{}, timeout), dryRun, "undelete:a", "timeout", "")
 	row("undelete of a purged topic", purged, undelete, "", "it is not among the deleted topics.*", "")

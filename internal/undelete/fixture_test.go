@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
+	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -66,7 +67,8 @@ func scenarioIn(t *testing.T, name string, dirs []string, test func(f *fixture))
 			f.must(logs.Load(t.Context(), logdir.LoadOptions{}))
 			f.k = NewKeeper(Options{
 				NodeID: 1, Logs: logs, Controller: f, Peers: f, Now: time.Now, Logger: slog.New(slog.NewTextHandler(&f.logged, nil)),
-				Settings: defaultSettings{}, Holds: func(problem.Code, string) bool { return f.stale },
+				RecordChanges: rpc.NewChangeRecorder(time.Now, slog.New(slog.NewTextHandler(&f.logged, nil)), false).Record,
+				Settings:      defaultSettings{}, Holds: func(problem.Code, string) bool { return f.stale },
 			})
 			f.apply(&metadata.RegisterBrokerRecord{BrokerID: 1, BrokerEpoch: 11, Features: undeletestate.Announce(time.Minute)})
 			test(f)

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -40,6 +41,8 @@ type Options struct {
 	RemoteExpired func(p topic.Partition, retentionMs, retentionBytes int64) int64
 	// StoreFormer makes the log directories store Keeper.Former.
 	StoreFormer func()
+
+	RecordChanges audit.Recorder
 
 	// Holds keeps grace periods from ending, because lost metadata may have undeleted a listed topic.
 	Holds  hold.Gate

@@ -10,9 +10,11 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metadata/undeletestate"
+	"github.com/gregor-kafka/gregor/internal/support/human"
 	"github.com/gregor-kafka/gregor/internal/support/security"
 )
 
@@ -120,7 +122,7 @@ func (k *Keeper) findRecords(ctx context.Context, r *undeletion.Request) (img *m
 }
 
 func (k *Keeper) undeleteRecords(ctx context.Context, by security.Caller, r *undeletion.Request) (undeletion.Response, error) {
-	_, response, err := k.findRecords(ctx, r)
+	before, response, err := k.findRecords(ctx, r)
 	if err != nil {
 		return response, err
 	}
@@ -134,13 +136,22 @@ func (k *Keeper) undeleteRecords(ctx context.Context, by security.Caller, r *und
 	if err != nil || r.ValidateOnly {
 		return response, err
 	}
-	k.o.Logger.Info("undeleted records", "topic", r.Topic, "offsets", found.Offsets, "configs", found.Configs, "by", by.Principal, "host", by.Addr)
+	k.o.RecordChanges(ctx, audit.AuthorOf(by), describeUndeletedRecords(before, &found)...)
 	// The caller reads the records next, so all leaders must have applied the change.
 	img, err := k.awaitApplied(ctx, result.Offset)
 	if err == nil {
 		_, response.Silent = k.collectRecords(ctx, img, *r)
 	}
 	return response, err
+}
+
+func describeUndeletedRecords(before *metadata.Image, r *undeletion.Records) []audit.Change {
+	changes := []audit.Change{{Action: "records undeleted", Topic: r.Topic, Item: human.Count(r.Offsets, "offset")}}
+	for _, key := range slices.Sorted(maps.Keys(r.Configs)) {
+		old := before.TopicConfigs(r.Topic)[key]
+		changes = append(changes, audit.Change{Action: audit.ConfigChanged, Topic: r.Topic, Item: key, Old: old, New: r.Configs[key]})
+	}
+	return changes
 }
 
 // purgeRecords confirms the settings of a topic. The brokers come first, so that they hide no further records.
@@ -153,7 +164,8 @@ func (k *Keeper) purgeRecords(ctx context.Context, by security.Caller, r *undele
 	if _, err := k.commit(ctx, undeletestate.Change{Kind: undeletestate.PurgeRecords, ID: r.ID}); err != nil {
 		return response, err
 	}
-	k.o.Logger.Info("purged deleted records", "topic", r.Topic, "offsets", response.Records[0].Offsets, "by", by.Principal, "host", by.Addr)
+	purged := human.Count(response.Records[0].Offsets, "offset")
+	k.o.RecordChanges(ctx, audit.AuthorOf(by), audit.Change{Action: "deleted records purged", Topic: r.Topic, Item: purged})
 	if len(silent) > 0 {
 		return response, fmt.Errorf("the hidden records are purged, but the brokers %v do not respond, and may keep others; try again", silent)
 	}

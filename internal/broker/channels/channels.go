@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/component"
 	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
@@ -55,6 +56,8 @@ type Set struct {
 	// MakeAuthorizer and SetUp set these fields, which are then read-only.
 	Authorizer               *acl.Authorizer // nil if none is configured
 	ToBrokers, ToControllers Dialer
+
+	RecordChanges audit.Recorder // must be set before gregor.http.listener serves requests
 
 	env     hostenv.Env
 	logger  *slog.Logger

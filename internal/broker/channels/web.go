@@ -8,6 +8,7 @@ import (
 	"net"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/support/security"
 	"github.com/gregor-kafka/gregor/internal/web"
@@ -113,7 +114,8 @@ func (e Entrance) MayAlterTopic(remote web.Remote, topic string) error {
 	if err := e.authorizeTopic(&security.Caller{Principal: principal, Addr: remote.Peer}, acl.AlterConfigs, topic, "POST /clean"); err != nil {
 		return err
 	}
-	e.cs.logger.Info("forced compaction requested over HTTP", "topic", topic, "by", principal, "host", remote.Peer)
+	by := audit.Author{Principal: principal, Address: remote.Peer}
+	e.cs.RecordChanges(context.Background(), by, audit.Change{Action: "compaction requested over HTTP", Topic: topic})
 	return nil
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/hold"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metadata/registrystate"
@@ -71,6 +72,7 @@ type Options struct {
 	ReadOnly    bool // see host.Node
 	Now         func() time.Time
 
+	RecordChanges    audit.Recorder
 	Holds            hold.Gate
 	Current          func() bool // see host.Cluster
 	TierMayHaveRival func() bool // see tiering.Tier.MayHaveRival
@@ -115,7 +117,7 @@ func (n *Node) Make(c *config.Broker, o Options) {
 		return
 	}
 	n.o = o
-	n.registry = n.maker(host.Node{Cluster: newCluster(c, o), ID: o.NodeID, ClusterID: o.ClusterID, Authorizer: o.Channels.Authorizer, Now: o.Now, Logger: n.logger, ReadOnly: o.ReadOnly, Memory: o.Memory, Level: c.RegistryLevel()})
+	n.registry = n.maker(host.Node{Cluster: newCluster(c, o), ID: o.NodeID, ClusterID: o.ClusterID, Authorizer: o.Channels.Authorizer, Now: o.Now, Logger: n.logger, RecordChanges: o.RecordChanges, ReadOnly: o.ReadOnly, Memory: o.Memory, Level: c.RegistryLevel()})
 	o.Web.Collect(web.Registry(n.registry.Status))
 	n.started.OnStop("schema registry", func(context.Context) error {
 		n.registry.Close()

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
@@ -282,6 +283,7 @@ func (c *Client) ResetOffsets(ctx context.Context, plan *ResetPlan) error {
 	}
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group = plan.Group
+	req.UnknownTags.Set(extension.ResetTag, nil)
 	if plan.hasMembers {
 		req.MemberID = topic.ResetMember
 	}

@@ -55,7 +55,8 @@ func navigation(section string) [][]link {
 		{{Label: "Cluster", URL: "./"}, {Label: "Topics", URL: "topics"}, {Label: "Schemas", URL: "schemas"}, {Label: "Groups", URL: "groups"},
 			{Label: "Transactions", URL: "transactions"}},
 		{{Label: "Disks", URL: "disks"}, {Label: "Reassignments", URL: "reassignments"}, {Label: "Mirrors", URL: "mirrors"}},
-		{{Label: "Clients", URL: "clients"}, {Label: "ACLs", URL: "acls"}, {Label: "Users", URL: "users"}, {Label: "Quotas", URL: "quotas"}},
+		{{Label: "Clients", URL: "clients"}, {Label: "History", URL: "history"},
+			{Label: "ACLs", URL: "acls"}, {Label: "Users", URL: "users"}, {Label: "Quotas", URL: "quotas"}},
 	}
 	for _, group := range groups {
 		markCurrent(group, section)

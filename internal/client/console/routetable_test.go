@@ -54,6 +54,7 @@ func routeProbes() map[string][]routeProbe {
 		"group":          {{query: "id=readers", markers: "client topic"}},
 		"transactions":   {{markers: "transaction"}},
 		"clients":        {{markers: "client topic"}},
+		"history":        {{markers: "topic deleted config principal user quota"}},
 		"acls":           {{markers: "principal"}},
 		"users":          {{markers: "user"}},
 		"quotas":         {{markers: "quota"}},

@@ -12,6 +12,7 @@ import (
 func securityRoutes() []route {
 	return []route{
 		{path: "clients", section: "clients", get: clientsPage},
+		{path: "history", section: "history", get: historyPage},
 		{path: "acls", section: "acls", get: aclsPage},
 		{path: "users", section: "users", get: usersPage},
 		{path: "quotas", section: "quotas", get: quotasPage},

@@ -27,6 +27,11 @@ type CommitRequest struct {
 	// Transaction, if not nil, keeps the offsets pending until the transaction's marker is written.
 	Transaction *coordinator.InTransaction
 	By          statebudget.Creator
+
+	// IsReset is set if the sender is known to be an operator's tool.
+	IsReset bool
+	// Resets is a result: the offsets that the commit has replaced, if it counts as a reset (see resetsOf).
+	Resets []Reset
 }
 
 // A CommitOffset is the position at which the group resumes consuming a partition.
@@ -167,6 +172,7 @@ func (c *CommitOffset) value(nowMs int64, retentionMs int64) offset {
 // the log offset of their first record.
 func (s *Shard) store(r *CommitRequest, values []offset, errs []error, first int64) {
 	g := s.groupFor(r.Group)
+	r.Resets = g.resetsOf(r, errs)
 	for i := range values {
 		if errs[i] != nil {
 			continue

@@ -53,6 +53,8 @@ func isKept(r metadata.Record) bool {
 	switch r := r.(type) {
 	case *metadata.AccessControlEntryRecord, *metadata.UserScramCredentialRecord, *metadata.DelegationTokenRecord, *metadata.ClientQuotaRecord:
 		return true
+	case *metadata.NoOpRecord: // the history of changes
+		return true
 	case *metadata.ConfigRecord:
 		switch r.ResourceType {
 		case metadata.ResourceGroup:

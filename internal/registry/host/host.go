@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/registry/store"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -74,14 +75,15 @@ func (e TransportError) Error() string { return e.Err.Error() }
 // A Node is the broker of a registry.
 type Node struct {
 	Cluster
-	ID         int32
-	ClusterID  string
-	Authorizer *acl.Authorizer // nil allows everything
-	Now        func() time.Time
-	Logger     *slog.Logger
-	Memory     Memory
-	ReadOnly   bool   // every change is rejected
-	Level      string // the default compatibility level in the broker's configuration, or ""
+	ID            int32
+	ClusterID     string
+	Authorizer    *acl.Authorizer // nil allows everything
+	Now           func() time.Time
+	Logger        *slog.Logger
+	RecordChanges audit.Recorder
+	Memory        Memory
+	ReadOnly      bool   // every change is rejected
+	Level         string // the default compatibility level in the broker's configuration, or ""
 }
 
 // Memory is the registry's part of the broker's memory, in bytes. As a limit, 0 means none.

@@ -56,8 +56,8 @@ type Metadata struct {
 // deletedMax limits Metadata.Deleted.
 const deletedMax = 10000
 
-// MetadataOf extracts the Metadata of an image. It leaves out registrations, leaders, ISRs and delegation tokens.
-// Unless withSecrets is set, it also leaves out SCRAM credentials and the configs that are or may be passwords.
+// MetadataOf extracts the Metadata of an image. It leaves out registrations, leaders, ISRs, delegation tokens and the
+// history of changes. Unless withSecrets is set, it also leaves out SCRAM credentials and the configs that may be passwords.
 func MetadataOf(img *metadata.Image, withSecrets bool) (m Metadata) {
 	m.History, m.BrokerEpochs = lineage.Of(img).ID, map[int32]int64{}
 	m.Protection, m.GuardKeys = accessstate.OfAll(img), accessstate.KeysOfAny(img)
@@ -70,7 +70,7 @@ func MetadataOf(img *metadata.Image, withSecrets bool) (m Metadata) {
 		case *metadata.RegisterControllerRecord:
 			m.Controllers = append(m.Controllers, v.ControllerID)
 			continue
-		case *metadata.DelegationTokenRecord, *metadata.ZkMigrationStateRecord:
+		case *metadata.DelegationTokenRecord, *metadata.ZkMigrationStateRecord, *metadata.NoOpRecord:
 			continue
 		case *metadata.PartitionRecord:
 			replicas := slices.DeleteFunc(slices.Clone(v.Replicas), func(id int32) bool { return slices.Contains(v.RemovingReplicas, id) })

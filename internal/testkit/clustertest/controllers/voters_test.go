@@ -77,6 +77,11 @@ func TestOneNodeGrows(t *testing.T) {
 		c.StartWith(first, 1, 2, 3)
 		c.Want("voters", c.Voters(1), "[2 3]")
 		c.Want("batches", len(c.Batches(1, harness.T0)), 3)
+		c.WantChanges(3, "topic created", "feature changed: kraft.version: 0 -> 1", "voter added: controller 2", "voter removed: controller 1")
+		c.Stop(1)
+		unregister := &kmsg.UnregisterControllerRequest{ControllerID: 1}
+		c.WantCode("unregistering", harness.Request[*kmsg.UnregisterControllerResponse](c, 2, 9092, 0, unregister).ErrorCode, nil)
+		c.WantChanges(3, "controller unregistered: controller 1")
 	})
 }
 

@@ -312,6 +312,7 @@ func TestFollowerReturnsWithPartOfAnAcceptedRange(t *testing.T) {
 		accepted, err := c.Operator(1).AcceptHolds(c.Context(), holds)
 		c.Must(err)
 		c.Want("accepted holds", len(accepted), 1)
+		c.WantChanges(1, "loss accepted: topic t, broker 4")
 
 		c.Start(5)
 		c.AwaitISR(1, "t", 2, time.Minute)

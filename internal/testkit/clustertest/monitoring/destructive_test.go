@@ -157,7 +157,7 @@ func TestLateCommandsSpareReplacements(t *testing.T) {
 		time.Sleep(time.Second)
 		s.MirrorFrom(source, func(*mirroring.Definition) {})
 		wantText(c, errorOf(pinned.DeleteMirror(ctx, name, true, true)), "was replaced")
-		wantAudited(s, "action=delete", 1)
+		wantAudited(s, "new=delete", 1)
 	})
 }
 

@@ -72,6 +72,9 @@ func wantTierRebuild(c *harness.TestCluster, o admin.TierRebuildOptions, complet
 	if out := render.TierRebuild(r); r.Complete() != complete || !strings.Contains(out, text) {
 		c.Fatalf("rebuild: want %v and %q, got %v and\n%s", complete, text, r.Complete(), out)
 	}
+	if !o.DryRun && len(r.Corrupt) > 0 {
+		c.WantChanges(1, "tier rebuild requested")
+	}
 }
 
 // plantSegment uploads a segment of t with one record, without recording it.
