@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/client/admin/profile"
 	"github.com/gregor-kafka/gregor/internal/security/certs"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
 	"github.com/gregor-kafka/gregor/internal/support/security"
@@ -102,10 +103,10 @@ func (c *Cluster) Add(hosts []string) (*Result, error) {
 			return nil, err
 		}
 	}
-	if err := replace(c.Path(targetsFile), c.targets()); err != nil {
+	if err := profile.WriteFile(c.Path(targetsFile), c.targets()); err != nil {
 		return nil, err
 	}
-	return &Result{added, certificateExpiry(ca)}, replace(c.Path(stateFile), indented(c))
+	return &Result{added, certificateExpiry(ca)}, profile.WriteFile(c.Path(stateFile), indented(c))
 }
 
 // Renew gives each node a new key and certificate. The old ones stay valid, so the nodes can take them in any order.
@@ -123,7 +124,7 @@ func (c *Cluster) Renew() (*Result, error) {
 	for _, n := range c.Nodes {
 		key, err := issue(n, ca)
 		if err == nil {
-			err = replace(c.Path(n.Folder(), keyFile), key)
+			err = profile.WriteFile(c.Path(n.Folder(), keyFile), key)
 		}
 		if err != nil {
 			return nil, err
@@ -159,23 +160,9 @@ func (f files) createFolder(dir string) error {
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 			return err
 		}
-		if err := replace(path, text); err != nil {
+		if err := profile.WriteFile(path, text); err != nil {
 			return err
 		}
 	}
 	return os.Rename(unfinished, dir)
-}
-
-// replace writes a file that only its owner can read. A node that reloads it never sees half of it.
-func replace(path, text string) error {
-	f, err := os.CreateTemp(filepath.Dir(path), ".gregor-init-")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name())
-	_, err = f.WriteString(text)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), path)
 }

@@ -169,7 +169,7 @@ func Save(dir string, p Profile, replace bool) error {
 	for _, key := range slices.Sorted(maps.Keys(p.Properties)) {
 		text.WriteString(propertyPrefix + key + "=" + properties.Escape(p.Properties[key]) + "\n")
 	}
-	return writeFile(path, text.String())
+	return WriteFile(path, text.String())
 }
 
 // Use makes a profile the current one. With an empty name, no profile is current.
@@ -183,7 +183,7 @@ func Use(dir, name string) error {
 	if _, err := load(dir, name); err != nil {
 		return err
 	}
-	return writeFile(filepath.Join(dir, currentFile), name+"\n")
+	return WriteFile(filepath.Join(dir, currentFile), name+"\n")
 }
 
 // ErrNotExist is the error of Remove for an unknown profile.
@@ -203,13 +203,19 @@ func Remove(dir, name string) error {
 	return Use(dir, "")
 }
 
-// writeFile replaces a file by renaming, so that a concurrent command never reads half of it.
-func writeFile(path, text string) error {
+// WriteFile writes a file that only its owner can read. It renames a temporary one, so that no reader sees half of it.
+func WriteFile(path, text string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
-	if err := os.WriteFile(path+".tmp", []byte(text), 0o600); err != nil {
+	f, err := os.CreateTemp(filepath.Dir(path), ".tmp-")
+	if err != nil {
 		return err
 	}
-	return os.Rename(path+".tmp", path)
+	defer os.Remove(f.Name())
+	_, err = f.WriteString(text)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	return os.Rename(f.Name(), path)
 }
