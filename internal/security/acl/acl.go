@@ -219,7 +219,11 @@ func (f *Filter) Exact() (b Binding, ok bool) {
 // Selects reports whether the filter matches a binding.
 func (f *Filter) Selects(b *Binding) bool {
 	is := func(want *string, text string) bool { return want == nil || *want == text }
-	named := is(f.Name, b.Name) && (f.Kind == Match || among(f.Kind, b.Kind)) || f.Kind == Match && b.Covers(*f.Name)
+	hasName := is(f.Name, b.Name)
+	named := hasName && among(f.Kind, b.Kind)
+	if f.Kind == Match {
+		named = hasName || b.Covers(*f.Name)
+	}
 	return named && among(f.Type, b.Type) && is(f.Principal, string(b.Principal)) && is(f.Host, b.Host) &&
 		among(f.Operation, b.Operation) && among(f.Permission, b.Permission)
 }
