@@ -16,8 +16,9 @@ type ClientFilter struct {
 
 // A ClientList has the clients that one broker has seen.
 type ClientList struct {
-	Since     time.Time `json:"since"`     // the broker's startup, or the time for which it remembers clients
-	Forgotten int64     `json:"forgotten"` // clients that were dropped for lack of memory since the startup
+	Since     time.Time `json:"since"`            // the broker's startup, or the time for which it remembers clients
+	Forgotten int64     `json:"forgotten"`        // clients that were dropped for lack of memory since the startup
+	Denied    bool      `json:"denied,omitempty"` // topics are left out, because the caller may not describe them
 	Clients   []Client  `json:"clients"`
 }
 

@@ -156,7 +156,16 @@ func (r *Registry) List(f extension.ClientFilter, wallClock time.Time, visible f
 	list := extension.ClientList{Since: t.at(max(0, t.now-Retention)), Forgotten: r.mu.forgotten}
 	r.mu.Unlock()
 
-	isLeftOut := func(u extension.TopicUse) bool { return f.Topic != "" && u.Topic != f.Topic || !visible(u.Topic) }
+	// With a filter, Denied must not tell whether a hidden topic is in use.
+	list.Denied = f.Topic != "" && !visible(f.Topic)
+	isLeftOut := func(u extension.TopicUse) bool {
+		if f.Topic != "" && u.Topic != f.Topic {
+			return true
+		}
+		isHidden := !visible(u.Topic)
+		list.Denied = list.Denied || isHidden
+		return isHidden
+	}
 	for _, c := range clients {
 		if f.Principal != "" && f.Principal != string(c.id.Principal) {
 			continue

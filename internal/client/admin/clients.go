@@ -50,17 +50,7 @@ func (c *Client) askBrokers[A any](ctx context.Context, call taggedRequest) (res
 	}
 	ctx, cancel := context.WithTimeout(ctx, logDirsTimeout)
 	defer cancel()
-	ids := slices.Sorted(maps.Keys(s.nodes()))
-	results := make([]A, len(ids))
-	errs := make([]error, len(ids))
-	var requests sync.WaitGroup
-	for i, id := range ids {
-		errs[i] = errors.New("it is offline or fenced")
-		if _, online := s.brokers[id]; online {
-			requests.Go(func() { errs[i] = call.send(ctx, c.promptBroker(id), &results[i]) })
-		}
-	}
-	requests.Wait()
+	ids, results, errs := c.askEach[A](ctx, s, call)
 	responses = map[int32]A{}
 	for i, id := range ids {
 		if errs[i] == nil {
@@ -74,6 +64,22 @@ func (c *Client) askBrokers[A any](ctx context.Context, call taggedRequest) (res
 		return nil, nil, cmp.Or(cmp.Or(errs...), errNoResult)
 	}
 	return responses, failures, nil
+}
+
+// askEach sends a call to all online brokers at once. It returns a result and an error for each registered one.
+func (c *Client) askEach[A any](ctx context.Context, s *clusterState, call taggedRequest) (ids []int32, results []A, errs []error) {
+	ids = slices.Sorted(maps.Keys(s.nodes()))
+	results = make([]A, len(ids))
+	errs = make([]error, len(ids))
+	var requests sync.WaitGroup
+	for i, id := range ids {
+		errs[i] = errors.New("it is offline or fenced")
+		if _, online := s.brokers[id]; online {
+			requests.Go(func() { errs[i] = call.send(ctx, c.promptBroker(id), &results[i]) })
+		}
+	}
+	requests.Wait()
+	return ids, results, errs
 }
 
 // ListClients returns the clients of a user that have used a topic. Either may be empty. It needs the permission Describe
@@ -93,8 +99,10 @@ func (c *Client) ListClients(ctx context.Context, user, topic string) (*Clients,
 		all.Warnings = append(all.Warnings, "the list lacks the clients of "+failure)
 	}
 	positions := map[extension.ClientIdentity]int{}
+	denied := false
 	for _, id := range slices.Sorted(maps.Keys(lists)) {
 		list := lists[id]
+		denied = denied || list.Denied
 		all.Since = later(all.Since, list.Since)
 		if list.Forgotten > 0 {
 			all.Warnings = append(all.Warnings, fmt.Sprintf("broker %d has forgotten %d clients for lack of memory", id, list.Forgotten))
@@ -108,6 +116,9 @@ func (c *Client) ListClients(ctx context.Context, user, topic string) (*Clients,
 			}
 			all.Clients[i].add(seen)
 		}
+	}
+	if denied {
+		all.Warnings = append(all.Warnings, "topics that you may not describe are left out")
 	}
 	all.Sort(ByRate)
 	return all, nil

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -21,8 +20,12 @@ import (
 
 var errNoHolds = errors.New("it runs Apache Kafka or an earlier release of gregor; see gregor cluster health")
 
+func holdsCall(r hold.Request) taggedRequest {
+	return taggedRequest{tag: extension.HoldsTag, body: r, subject: "holds", unsupported: errNoHolds}
+}
+
 func (c *Client) callHolds(ctx context.Context, broker int32, r hold.Request) (response hold.Response, _ error) {
-	err := taggedRequest{tag: extension.HoldsTag, body: r, subject: "holds", unsupported: errNoHolds}.send(ctx, c.promptBroker(broker), &response)
+	err := holdsCall(r).send(ctx, c.promptBroker(broker), &response)
 	return response, err
 }
 
@@ -50,21 +53,12 @@ func (c *Client) ListHolds(ctx context.Context) ([]hold.Hold, error) {
 
 // holdsOf asks all brokers, and merges the holds that several report. The result is in the order in which holds are accepted.
 func (c *Client) holdsOf(ctx context.Context, s *clusterState) ([]hold.Hold, error) {
-	ids := slices.Sorted(maps.Keys(s.nodes()))
-	responses, errs := make([]hold.Response, len(ids)), make([]error, len(ids))
-	var requests sync.WaitGroup
-	for i, id := range ids {
-		requests.Go(func() {
-			err := errors.New("it is offline or fenced")
-			if _, online := s.brokers[id]; online {
-				responses[i], err = c.callHolds(ctx, id, hold.Request{})
-			}
-			if err != nil {
-				errs[i] = fmt.Errorf("the holds of broker %d are unknown: %w", id, err)
-			}
-		})
+	ids, responses, errs := c.askEach[hold.Response](ctx, s, holdsCall(hold.Request{}))
+	for i, err := range errs {
+		if err != nil {
+			errs[i] = fmt.Errorf("the holds of broker %d are unknown: %w", ids[i], err)
+		}
 	}
-	requests.Wait()
 	list, positions := []hold.Hold{}, map[string]int{}
 	for _, r := range responses {
 		for _, h := range r.Holds {

@@ -80,7 +80,8 @@ func appliesTo(b acl.Binding, c *ClientInfo) bool {
 	addr, _ := netip.ParseAddr(c.Address)
 	host, _ := netip.ParseAddr(b.Host)
 	block, _ := netip.ParsePrefix(b.Host)
-	return isUser && (b.Host == acl.Wildcard || host == addr || block.Contains(addr))
+	isHost := b.Host == acl.Wildcard || host == addr || block.Contains(addr)
+	return isUser && isHost
 }
 
 func presence(c *ClientInfo) string {
@@ -142,7 +143,11 @@ func (u Usage) describe(resource string, use func(*ClientInfo) string) (by UsedB
 	}
 	by.Found = count > 0
 	by.Summary = resource + " is used by:"
-	if !by.Found {
+	switch {
+	case by.Found:
+	case len(u.list.Warnings) > 0:
+		by.Summary = "the clients of " + resource + " are not all known:"
+	default:
 		by.Summary = fmt.Sprintf("no client has used %s since %s", resource, u.list.Since.Format(time.RFC3339))
 	}
 	by.Details = append(by.Details, u.list.Warnings...)

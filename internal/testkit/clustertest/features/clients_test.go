@@ -107,10 +107,12 @@ func TestClientsAndPermissions(t *testing.T) {
 		defer viewer.Close()
 		_, err = viewer.ListClients(s.Context(), "", "")
 		s.Want("a list without rights", err, fmt.Errorf("broker 1: %w", kerr.ClusterAuthorizationFailed))
+		const leftOut = "topics that you may not describe are left out"
 		allow("viewer", "describe", "cluster")
 		allow("viewer", "describe", "topic:orders")
-		s.Want("the visible topics", clientsOf(s, viewer, "shop", ""), []string{"shop/web connected=true >orders"})
-		s.Want("the clients of a hidden topic", clientsOf(s, viewer, "", "salaries"), "[]")
+		s.Want("the visible topics", clientsOf(s, viewer, "shop", ""), []string{"shop/web connected=true >orders", leftOut})
+		s.Want("the clients of a hidden topic", clientsOf(s, viewer, "", "salaries"), []string{leftOut})
+		s.WantOne([]string{viewer.LoadUsage(s.Context()).OfTopic("salaries").String()}, "are not all known")
 		_, err = viewer.DisconnectUser(s.Context(), "shop")
 		s.Want("a disconnection without rights", err, fmt.Errorf("broker 1: %w", kerr.ClusterAuthorizationFailed))
 
