@@ -31,14 +31,18 @@ func (s *Server) requester(client audit.Author) controller.Requester {
 	return controller.Requester{Author: client, SuperUser: isSuper}
 }
 
-// requesterBehind returns the client for which a broker has sent CreateTopics, or the zero value. The broker itself does
-// not count, because it is usually a super user.
+// requesterBehind returns the client for which CreateTopics has arrived without an envelope, or the zero value. A broker
+// itself does not count, because it is usually a super user.
 func (s *Server) requesterBehind(r *Request, req *kmsg.CreateTopicsRequest) controller.Requester {
 	var client extension.Requester
 	body, found := extension.Find(&req.UnknownTags, extension.RequesterTag)
 	isTrusted := found && s.authorizeSilently(r, acl.ClusterAction, acl.Cluster, acl.ClusterName)
-	if !isTrusted || json.Unmarshal(body, &client) != nil {
-		return controller.Requester{}
+	switch {
+	case isTrusted && json.Unmarshal(body, &client) == nil:
+		principal := security.Principal(client.Principal)
+		return s.requester(audit.Author{Principal: principal, Address: client.Address, ClientID: client.ClientID})
+	case r.Conn != nil && !r.Conn.IsNode(): // a client on a controller listener
+		return controller.Requester{Author: authorOf(r)}
 	}
-	return s.requester(audit.Author{Principal: security.Principal(client.Principal), Address: client.Address, ClientID: client.ClientID})
+	return controller.Requester{}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/extension/bestlog"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metadata/mirrorstate"
@@ -56,6 +57,10 @@ func (e *inactiveController) ChangeDeleted(context.Context, undeletestate.Change
 }
 
 func (e *inactiveController) EndThrottles(context.Context, extension.EndThrottles) (int, error) {
+	return 0, e.reject()
+}
+
+func (e *inactiveController) RecordChanges(context.Context, []audit.Entry) (int, error) {
 	return 0, e.reject()
 }
 

@@ -25,6 +25,7 @@ type jsonCall struct {
 	tag         uint32
 	unsupported error // the result if the other node does not know the tag
 	once        bool  // a second execution would have another effect or result
+	noRetry     bool  // the caller repeats it if it was not processed
 }
 
 // askBroker sends a call to another broker once.
@@ -75,8 +76,11 @@ func (c *ClusterController) askController[Q, A any](ctx context.Context, call js
 
 // mayRepeat reports whether it is safe to send a call again after an error of the local or of a remote controller.
 func (c jsonCall) mayRepeat(err error) bool {
-	notProcessed := errors.Is(err, ErrNoController) || errcode.Of(err) == kerr.NotController.Code
-	return notProcessed || !c.once
+	return !c.noRetry && (wasNotProcessed(err) || !c.once)
+}
+
+func wasNotProcessed(err error) bool {
+	return errors.Is(err, ErrNoController) || errcode.Of(err) == kerr.NotController.Code
 }
 
 func fromController[A any](response A, err error) (A, error) {
@@ -138,8 +142,8 @@ func (c *ClusterController) RecordBackup(ctx context.Context, r extension.Backup
 // errNoHistory is the result of RecordChanges if the active controller does not know the call.
 var errNoHistory = errors.New("the active controller runs Apache Kafka or an earlier release")
 
-// RecordChanges sends entries of the history to the active controller.
+// RecordChanges sends entries of the history to the active controller, in one attempt.
 func (c *ClusterController) RecordChanges(ctx context.Context, entries []audit.Entry) (int, error) {
-	call := jsonCall{tag: extension.HistoryTag, unsupported: errNoHistory, once: true}
+	call := jsonCall{tag: extension.HistoryTag, unsupported: errNoHistory, once: true, noRetry: true}
 	return c.askController(ctx, call, entries, c.Controller.RecordChanges)
 }

@@ -3,9 +3,11 @@ package rpc
 import (
 	"context"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension/audit"
+	"github.com/gregor-kafka/gregor/internal/support/backoff"
 )
 
 const (
@@ -13,6 +15,7 @@ const (
 	pendingChangesMax = 32
 
 	// recordWait is how long a request waits until its changes are in the history, so that its client finds them there.
+	// It does not wait for an election.
 	recordWait = time.Second
 )
 
@@ -22,11 +25,12 @@ type ChangeRecorder struct {
 	now     func() time.Time
 	logger  *slog.Logger
 	pending chan pendingEntry // nil if changes are only logged
+	stalled atomic.Bool       // the last attempt has found no active controller
 }
 
 type pendingEntry struct {
 	audit.Entry
-	done chan struct{}
+	done chan struct{} // closed after the first attempt to store it
 }
 
 // NewChangeRecorder returns a recorder. If stores is set, the caller must call Run.
@@ -47,22 +51,37 @@ func (r *ChangeRecorder) Record(ctx context.Context, by audit.Author, changes ..
 		return
 	}
 	p := pendingEntry{kept, make(chan struct{})}
-	deadline := time.After(recordWait)
-	// A client that disconnects must not escape the history, so this wait ignores ctx.
-	select {
-	case r.pending <- p:
-	case <-deadline:
+	wait := recordWait
+	if r.stalled.Load() {
+		wait = 0
+	}
+	if !r.enqueue(p, wait) {
 		r.logger.Warn("a change is missing from the history, because too many are waiting for the controller", "by", by.Principal)
 		return
 	}
 	select {
 	case <-p.done:
-	case <-deadline:
+	case <-time.After(wait):
 	case <-ctx.Done():
 	}
 }
 
-// Run passes the entries to store in order until ctx ends. store retries while there is no active controller.
+// enqueue takes no context, because a client that disconnects must not escape the history.
+func (r *ChangeRecorder) enqueue(p pendingEntry, wait time.Duration) bool {
+	select {
+	case r.pending <- p:
+		return true
+	default: // free room takes precedence over a wait of 0
+	}
+	select {
+	case r.pending <- p:
+		return true
+	case <-time.After(wait):
+		return false
+	}
+}
+
+// Run passes the entries to store in order until ctx ends.
 func (r *ChangeRecorder) Run(ctx context.Context, store func(context.Context, []audit.Entry) (int, error)) {
 	for {
 		var batch []pendingEntry
@@ -80,11 +99,17 @@ func (r *ChangeRecorder) Run(ctx context.Context, store func(context.Context, []
 		for i, p := range batch {
 			entries[i] = p.Entry
 		}
-		if _, err := store(ctx, entries); err != nil && err != errNoHistory {
-			r.logger.Warn("changes may be missing from the history", "requests", len(entries), "err", err)
-		}
+		_, err := store(ctx, entries)
+		r.stalled.Store(wasNotProcessed(err))
 		for _, p := range batch {
 			close(p.done)
+		}
+		for retry := backoff.Exponential(20*time.Millisecond, time.Second); wasNotProcessed(err) && retry.Wait(ctx) == nil; {
+			_, err = store(ctx, entries)
+		}
+		r.stalled.Store(false)
+		if err != nil && err != errNoHistory {
+			r.logger.Warn("changes may be missing from the history", "requests", len(entries), "err", err)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/net/wire"
 	"github.com/gregor-kafka/gregor/internal/quorum/recoveryplan"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
@@ -49,7 +50,8 @@ func (r *Node) serve(ctx context.Context, req *wire.Request, w *wire.Response) e
 func (r *Node) audit(req *wire.Request) {
 	var command recoveryplan.Request
 	if req.Key == extension.RecoverKey && json.Unmarshal(req.Body, &command) == nil && command.Execute {
-		r.opts.Logger.Info("quorum recovery requested", "by", req.Caller.Principal, "host", req.Caller.Addr)
+		e := audit.Entry{Author: audit.AuthorOf(req.Caller), Changes: []audit.Change{{Action: "quorum recovery requested"}}}
+		e.Log(r.opts.Logger)
 	}
 }
 

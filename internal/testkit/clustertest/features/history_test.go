@@ -78,6 +78,8 @@ func TestEveryChangeLeavesTrace(t *testing.T) {
 		f("CreateTopics", "topic created: topic t:  -> 1 partition, 2 replicas", "topic created: topic keys", "config changed: topic keys, cleanup.policy:  -> compact")
 		s.Must(harness.WriteWith(ctx, s.Kafka(kgo.AllowAutoTopicCreation(), kgo.ClientID("app")), "auto", "a"))
 		f("Metadata", "topic created: topic auto")
+		harness.Request[*kmsg.CreateTopicsResponse](s.TestCluster, int(s.ActiveController(1)), 9093, 7, harness.CreateRequest(harness.Assigned("direct", 3)))
+		f("CreateTopics", "topic created: topic direct")
 		do(a.UpdatePartitions(ctx, 3, "auto"))
 		f("CreatePartitions", "partitions added: topic auto: 1 -> 3")
 		do(a.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "retention.ms", Value: new("1000000000")}}, "auto"))
