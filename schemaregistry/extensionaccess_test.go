@@ -70,6 +70,8 @@ func extensionRows() []extensionRow {
 		{kmsg.DescribeCluster, extension.HoldsTag, `{"accept":["none"]}`, operators},
 		{kmsg.DescribeCluster, extension.BackupReportTag, `{}`, clusterViewers},
 		{kmsg.DescribeCluster, extension.ClientsTag, `{}`, clusterViewers},
+		{kmsg.DescribeCluster, extension.HistoryTag, `{}`, clusterViewers},
+		{kmsg.OffsetCommit, extension.ResetTag, "", topicOwners},
 		{kmsg.DescribeCluster, extension.DisconnectTag, `"User:absent"`, operators},
 		{kmsg.CreateTopics, extension.RequesterTag, `{"principal":"User:root"}`, topicOwners}, // it gives a client no rights
 		{kmsg.DescribeProducers, extension.LogViewTag, `{}`, topicOwners},
@@ -94,7 +96,7 @@ func extensionRows() []extensionRow {
 	}
 	add(kmsg.AssignReplicasToDirs, onlyRoot, extension.SelfRepairTag, extension.LogPositionsTag, extension.RegistryProgressTag,
 		extension.WithdrawalTag, extension.MirrorChangeTag, extension.UndeleteChangeTag, extension.EndThrottlesTag,
-		extension.BackupReportTag)
+		extension.BackupReportTag, extension.HistoryTag)
 	add(kmsg.BrokerHeartbeat, onlyRoot, extension.UnwritableTag, extension.ContactsTag, extension.SuspectsTag, extension.RollbackTag,
 		extension.StalledDirsTag, extension.FrozenRolesTag, extension.ClocksTag, extension.HeapLimitTag)
 	add(kmsg.DescribeLogDirs, clusterViewers, extension.ProblemsTag, extension.SetAsideTag)

@@ -84,8 +84,11 @@ func (s *Server) serveHistory(ctx context.Context, r *Request, f audit.Filter) (
 }
 
 // maySee reports whether the caller may look at what a change concerns. DescribeConfigs on the cluster, which shows
-// the brokers' configs, the quotas and the names of all resources, covers the changes without a topic or group.
+// the brokers' configs, the quotas and the names of all resources, covers the other changes.
 func (s *Server) maySee(r *Request, c *audit.Change) bool {
+	if c.Schema != "" {
+		return s.mayReadSubject(r, c.Schema)
+	}
 	if c.Topic == "" && c.Group == "" {
 		return s.authorizeSilently(r, acl.DescribeConfigs, acl.Cluster, acl.ClusterName)
 	}

@@ -20,12 +20,14 @@ func (s *Server) serveReadableSubjects(ctx context.Context, r *Request, body []b
 	if err := r.Reserve(decodedPerByte * int64(len(body))); err != nil {
 		return nil, err
 	}
+	return callJSON(ctx, body, func(_ context.Context, subjects []string) ([]string, error) {
+		return slices.DeleteFunc(subjects, func(subject string) bool { return !s.mayReadSubject(r, subject) }), nil
+	})
+}
+
+func (s *Server) mayReadSubject(r *Request, subject string) bool {
 	img := s.Metadata()
 	p := host.Permissions{Authorizer: s.Authorizer, Caller: &r.Caller, HasTopic: func(name string) bool { return img.Topic(name) != nil }}
-	return callJSON(ctx, body, func(_ context.Context, subjects []string) ([]string, error) {
-		return slices.DeleteFunc(subjects, func(subject string) bool {
-			standing, _ := p.On(subject, acl.Describe, host.UnknownRecord)
-			return !host.Allows(standing)
-		}), nil
-	})
+	standing, _ := p.On(subject, acl.Describe, host.UnknownRecord)
+	return host.Allows(standing)
 }

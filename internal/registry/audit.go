@@ -11,14 +11,14 @@ import (
 // describe returns the entry in the history for a call that has changed the registry. It has no schema, because other
 // ACLs protect those.
 func (c *call) describe() audit.Change {
-	change := audit.Change{Item: "subject " + c.subject}
+	change := audit.Change{Schema: c.subject}
 	resource, _, _ := strings.Cut(c.route.pattern[1:], "/")
 	isSetting := resource == "config" || resource == "mode"
 	if !strings.Contains(c.route.pattern, "{subject}") {
-		change.Item = strings.TrimSpace("registry " + c.context + c.id)
+		change = audit.Change{Item: strings.TrimSpace("registry " + c.context + c.id)}
 	}
 	if c.number > 0 {
-		change.Item += fmt.Sprint(", version ", c.number)
+		change.Item = fmt.Sprint("version ", c.number)
 	}
 	switch {
 	case isSetting:

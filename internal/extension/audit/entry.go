@@ -28,10 +28,11 @@ type Change struct {
 	Action string `json:"action"` // in the past tense, such as "topic created"
 
 	// What it concerns. For an ACL, Topic and Group end with "*" if they stand for all names with that prefix.
-	Topic string             `json:"topic,omitempty"`
-	Group string             `json:"group,omitempty"`
-	User  security.Principal `json:"user,omitempty"`
-	Item  string             `json:"item,omitempty"` // anything else, or a part of the above, such as a config's key
+	Topic  string             `json:"topic,omitempty"`
+	Group  string             `json:"group,omitempty"`
+	User   security.Principal `json:"user,omitempty"`
+	Schema string             `json:"schema,omitempty"` // a subject of the schema registry
+	Item   string             `json:"item,omitempty"`   // anything else, or a part of the above, such as a config's key
 
 	// Old and New are empty if there was or is no value, and Unknown if it was not looked up.
 	Old string `json:"old,omitempty"`
@@ -72,6 +73,7 @@ func (e *Entry) Log(logger *slog.Logger) {
 			slog.String("topic", c.Topic),
 			slog.String("group", c.Group),
 			slog.String("user", string(c.User)),
+			slog.String("subject", c.Schema),
 			slog.String("item", c.Item),
 			slog.String("old", c.Old),
 			slog.String("new", c.New),
@@ -125,6 +127,7 @@ func (c Change) clipped() Change {
 	c.Topic = clip(c.Topic)
 	c.Group = clip(c.Group)
 	c.User = clip(c.User)
+	c.Schema = clip(c.Schema)
 	c.Item = clip(c.Item)
 	c.Old = clip(c.Old)
 	c.New = clip(c.New)

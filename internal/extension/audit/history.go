@@ -102,6 +102,7 @@ func (c *Change) Subject() string {
 	add("user ", strings.TrimPrefix(string(c.User), "User:"))
 	add("group ", c.Group)
 	add("topic ", c.Topic)
+	add("subject ", c.Schema)
 	add("", c.Item)
 	return strings.Join(parts, ", ")
 }

@@ -18,14 +18,19 @@ import (
 func (c *TestCluster) TrimMetadata(topic string) {
 	c.Helper()
 	admin := kadm.NewClient(c.ClientOf(1))
-	for i := range 1200 { // 1,000 entries are retained after a snapshot
+	trimmed := func() bool {
+		_, err := c.Node(1).Disk.Stat("/data/__cluster_metadata-0/00000000000000000000.log")
+		return err != nil
+	}
+	// 1,000 entries are retained after a snapshot, and snapshots become rarer as the history makes them larger.
+	for i := 0; i < 1200 || !trimmed(); i++ {
+		if i == 2500 {
+			c.Fatal("the metadata log is not trimmed")
+		}
 		value := fmt.Sprint(1<<30 + i)
 		if _, err := admin.AlterTopicConfigs(c.Context(), []kadm.AlterConfig{{Name: "retention.ms", Value: &value}}, topic); err != nil {
 			c.Fatal(err)
 		}
-	}
-	if _, err := c.Node(1).Disk.Stat("/data/__cluster_metadata-0/00000000000000000000.log"); err == nil {
-		c.Fatal("the metadata log is not trimmed")
 	}
 }
 

@@ -57,7 +57,7 @@ func TestEventsWriteOnlyWhatChanges(t *testing.T) {
 		}
 		f("idle second", 0)
 		f("restart", 2*200*replicationFactor+4*10) // each replica leaves and joins an ISR; each registration changes four times
-		f("new topic", 10*(3+newPartitions))
+		f("new topic", 10*(4+newPartitions))       // including its entry in the history
 		if k := m.costs["idle second"]; k.requests["BrokerHeartbeat"] == 0 || k.requests["BrokerHeartbeat"] > int64(2*10*k.count) {
 			t.Errorf("idle second: got %v, want two heartbeats from each broker", k)
 		}
