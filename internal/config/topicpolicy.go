@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"regexp"
+	"strings"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/support/human"
@@ -114,15 +115,13 @@ func (b *Broker) policyClassErrors() (errs []error) {
 	return errs
 }
 
-// Kafka Streams and Kafka Connect choose the names, partitions and retention of their own topics. A request does not
-// say which program sends it, so those topics are recognized by their names.
-var (
-	ofStreams = regexp.MustCompile(`(?i)-(changelog|repartition|subscription-(registration|response)(-\d+)?-topic)$`)
-	ofConnect = regexp.MustCompile(`[-._](configs?|offsets?|status(es)?)$|\.internal$|(^|\.)heartbeats$`)
-)
+var ofConnect = regexp.MustCompile(`[-._](configs?|offsets?|status(es)?)$|\.internal$|(^|\.)heartbeats$`)
 
-func isOfStreamsOrConnect(name string, r Retention) bool {
-	return ofStreams.MatchString(name) || r.Compacts() && ofConnect.MatchString(name)
+// isOfProgram reports whether a topic belongs to Kafka Streams, Kafka Connect or gregor bench, which choose the names,
+// partitions and retention of their topics. A request does not say which program sends it, so the name decides.
+func isOfProgram(name string, r Retention) bool {
+	isOfConnect := r.Compacts() && ofConnect.MatchString(name)
+	return isOfConnect || topic.OfStreams(name) || strings.HasPrefix(name, topic.BenchPrefix)
 }
 
 // topicFacts are the values of a topic that the rules limit.
@@ -131,7 +130,7 @@ type topicFacts struct {
 	minISR      int64 // as it is in effect, so at most replicas
 	partitions  int64
 	retentionMs int64 // math.MaxInt64 if it is unlimited; 0 if compaction or the topic's program decides
-	ofProgram   bool  // the topic belongs to Kafka Streams or Kafka Connect
+	ofProgram   bool  // see isOfProgram
 }
 
 // compliant breaks no rule. A new topic is judged as a change of such a topic.
@@ -144,7 +143,7 @@ func (p *TopicPolicy) factsOf(name string, s TopicShape) topicFacts {
 		replicas:   int64(s.Replicas),
 		minISR:     int64(min(t.Int("min.insync.replicas"), s.Replicas)),
 		partitions: int64(s.Partitions),
-		ofProgram:  isOfStreamsOrConnect(name, retention),
+		ofProgram:  isOfProgram(name, retention),
 	}
 	ms, _ := retention.Limits()
 	switch onlyCompacted := retention.Compacts() && !retention.Deletes(); {

@@ -89,7 +89,7 @@ func joinIDs(ids []int32) string {
 	return strings.Join(strings.Fields(strings.Trim(fmt.Sprint(ids), "[]")), ",")
 }
 
-// describeConfigs uses the records, because setting a broker's key to its old value reloads the file that it names.
+// describeConfigs uses the records, because setting the location of a key store to its old value reloads the file.
 func describeConfigs(d *metadata.Delta, records []metadata.Record) (list []audit.Change) {
 	for _, record := range records {
 		r, ok := record.(*metadata.ConfigRecord)
@@ -108,7 +108,9 @@ func describeConfigs(d *metadata.Delta, records []metadata.Record) (list []audit
 		if r.Value != nil {
 			c.New = describeConfig(scope, r.Name, *r.Value)
 		}
-		if wasSet || r.Value != nil {
+		isSame := wasSet == (r.Value != nil) && (!wasSet || old == *r.Value)
+		reloadsFile := wasSet && strings.HasSuffix(r.Name, "store.location")
+		if !isSame || reloadsFile {
 			list = append(list, c)
 		}
 	}

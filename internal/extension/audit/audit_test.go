@@ -15,6 +15,8 @@ import (
 func TestForHistory(t *testing.T) {
 	routine := Entry{Changes: []Change{
 		{Action: RecordsDeleted, Topic: "app-join-repartition"},
+		{Action: RecordsDeleted, Topic: "app-KTABLE-FK-JOIN-SUBSCRIPTION-RESPONSE-0000000024-topic"},
+		{Action: "group deleted", Group: probetopic.Name(1, time.Now(), 7)},
 		{Action: "topic created", Topic: probetopic.Name(1, time.Now(), 7)},
 	}}
 	if kept, ok := routine.ForHistory(); ok {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/support/probetopic"
 	"github.com/gregor-kafka/gregor/internal/support/security"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 // An Author is the client that has made a change.
@@ -119,8 +120,9 @@ func (e *Entry) ForHistory() (kept Entry, ok bool) {
 
 // isRoutine reports whether a program makes such a change every minute, so that it would displace all others.
 func (c *Change) isRoutine() bool {
-	byStreams := c.Action == RecordsDeleted && strings.HasSuffix(c.Topic, "-repartition")
-	return byStreams || probetopic.Named(c.Topic)
+	byStreams := c.Action == RecordsDeleted && topic.OfStreams(c.Topic)
+	byProbe := probetopic.Named(c.Topic) || strings.HasPrefix(c.Group, probetopic.Prefix)
+	return byStreams || byProbe
 }
 
 func (c Change) clipped() Change {

@@ -64,7 +64,7 @@ func Defaults() Options {
 	return Options{
 		Timeout: 30 * time.Second, Rate: 1000, Duration: 10 * time.Second, BytesMax: 2 << 30,
 		RecordSize: 1024, Payload: "json", Compression: "none", Acks: "all", BatchSize: 256 << 10, Producers: 1, Consumers: 1,
-		TopicPrefix: "__gregor_bench_", // MirrorMaker skips names that start with two underscores
+		TopicPrefix: topic.BenchPrefix,
 	}
 }
 

@@ -41,7 +41,7 @@ func findDestination(ctx context.Context, client *kgo.Client, name string) (d de
 		case unknown && !d.created:
 			d.created, requested = true, time.Now()
 		case unknown && time.Since(requested) > creationMax:
-			return d, explained{fmt.Sprintf("topic %s does not exist, and the broker did not create it (auto.create.topics.enable)\n"+
+			return d, explained{fmt.Sprintf("topic %s does not exist, and the broker did not create it (auto.create.topics.enable, or a topic policy)\n"+
 				"To create it, run: gregor topics create %[1]s", name), err}
 		case ctx.Err() != nil, !unknown && !admin.Recoverable(err):
 			return d, fmt.Errorf("topic %s: %w", name, err)

@@ -82,7 +82,9 @@ func TestEveryChangeLeavesTrace(t *testing.T) {
 		f("CreateTopics", "topic created: topic direct")
 		do(a.UpdatePartitions(ctx, 3, "auto"))
 		f("CreatePartitions", "partitions added: topic auto: 1 -> 3")
-		do(a.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "retention.ms", Value: new("1000000000")}}, "auto"))
+		for range 2 {
+			do(a.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "retention.ms", Value: new("1000000000")}}, "auto"))
+		}
 		do(a.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "some.plugin.password", Value: new("pencil")}}, 1))
 		s.AlterConfig(1, 9092, kmsg.ConfigResourceTypeBrokerLogger, "1", "root", "ERROR")
 		f("IncrementalAlterConfigs", "config changed: topic auto, retention.ms:  -> 1000000000",
