@@ -73,13 +73,14 @@ func (s *Shard) Commit(step *coordinator.Step, r *CommitRequest, reply func(errs
 		return
 	}
 	s.count(reserved) // so that the commits of one batch are not all admitted to the same room
-	step.Writes = append(step.Writes, coordinator.Write{Records: c.records, Transaction: r.Transaction, Done: func(_ *coordinator.Step, first int64, err error) {
+	step.Writes = append(step.Writes, coordinator.Write{Records: c.records, Transaction: r.Transaction, Done: func(step *coordinator.Step, first int64, err error) {
 		defer c.release()
 		s.count(-reserved)
 		if err != nil {
 			reply(nil, &AppendError{r.Group, err})
 			return
 		}
+		r.Resets = s.groupFor(r.Group).resetsOf(r, errs, step.NowMs())
 		s.store(r, c.values, errs, first)
 		reply(errs, nil)
 	}})
@@ -172,7 +173,6 @@ func (c *CommitOffset) value(nowMs int64, retentionMs int64) offset {
 // the log offset of their first record.
 func (s *Shard) store(r *CommitRequest, values []offset, errs []error, first int64) {
 	g := s.groupFor(r.Group)
-	r.Resets = g.resetsOf(r, errs)
 	for i := range values {
 		if errs[i] != nil {
 			continue

@@ -44,7 +44,7 @@ type group struct {
 	hasCopies bool // a mirror has written one of the offsets at some time; it is never reset
 	// hasMemberOffsets is set if the group has had a member offset at some time. It saves other groups the search for one.
 	hasMemberOffsets bool
-	presumedResets   uint8 // since a member has last committed; see resetsOf
+	outsiders        *outsiders // nil until a commit from outside may be a reset
 
 	rebalances     []Rebalance
 	rebalanceCount int

@@ -194,10 +194,22 @@ func TestHistoryTellsResetsFromProgress(t *testing.T) {
 		for offset := range int64(50) {
 			s.CommitAt("joined", "t", 10+offset)
 		}
-		s.Want("the first after its members", resets("joined")[0], "offsets reset: group joined, topic t: 0:3 -> 0:10")
-		s.Want("of a consumer that has taken over the group", len(resets("joined")), 20)
+		s.CommitAt("joined", "t", 0)
 		resetGroup(s, s.Operator(1), "joined", admin.End())
-		s.Want("and of an operator", len(resets("joined")), 21)
+		const reset = "offsets reset: group joined, topic t: "
+		s.Want("of a consumer that takes over, and of operators", resets("joined"), []string{reset + "0:3 -> 0:10", reset + "0:59 -> 0:0", reset + "0:0 -> 0:3"})
+		for offset := range int64(10) {
+			time.Sleep(2 * time.Minute)
+			s.CommitAt("joined", "t", 100+offset)
+		}
+		s.Want("of a consumer that commits rarely", len(resets("joined")), 3+4)
+		for offset := range int64(100) {
+			s.CommitAt("shared", "t", offset%2)
+		}
+		s.Want("of consumers that overwrite each other", len(resets("shared")), 20)
+		time.Sleep(time.Hour)
+		s.CommitAt("shared", "t", 0)
+		s.Want("an hour later", len(resets("shared")), 21)
 
 		s.CreateForShares("jobs", 1)
 		s.Write("jobs", "a")
