@@ -24,11 +24,13 @@ func (s *Server) deleteGroups(ctx context.Context, r *Request, req *kmsg.DeleteG
 	}
 	shards := slices.Sorted(maps.Keys(byShard))
 	errs := make([]error, len(resp.Groups))
+	described := make([][]audit.Change, len(resp.Groups))
 	s.pool.Each(len(shards), func(n int) {
 		indexes := byShard[shards[n]]
 		ids := make([]string, len(indexes))
 		for i, at := range indexes {
 			ids[i] = resp.Groups[at].Group
+			described[at] = s.storedOffsets(ctx, ids[i]).describeAll(audit.Change{Action: "group deleted", Group: ids[i]})
 		}
 		for i, err := range s.Groups.Delete(ctx, ids) {
 			errs[indexes[i]] = err
@@ -38,7 +40,9 @@ func (s *Server) deleteGroups(ctx context.Context, r *Request, req *kmsg.DeleteG
 	for i, err := range errs {
 		result := &resp.Groups[i]
 		result.ErrorCode, result.ErrorMessage = errcode.OfGroup(err), errcode.Message(err)
-		changes = appendOutcome(ctx, changes, audit.Change{Action: "group deleted", Group: result.Group}, err)
+		for _, c := range described[i] {
+			changes = appendOutcome(ctx, changes, c, err)
+		}
 	}
 	s.audit(ctx, r, changes...)
 	return resp, nil

@@ -2,6 +2,8 @@ package api
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -9,7 +11,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/extension/audit"
 	"github.com/gregor-kafka/gregor/internal/rpc/errcode"
-	"github.com/gregor-kafka/gregor/internal/support/human"
 )
 
 // offsetDelete deletes a group's committed offsets for topics to which no member is subscribed.
@@ -33,11 +34,13 @@ func (s *Server) offsetDelete(ctx context.Context, r *Request, req *kmsg.OffsetD
 		topics = append(topics, requested)
 		resp.Topics = append(resp.Topics, result)
 	}
+	stored := s.storedOffsets(ctx, req.Group)
 	errs, err := s.Groups.DeleteOffsets(ctx, req.Group, topics)
 	var changes []audit.Change
 	for i, t := range topics {
-		if len(t.Partitions) > 0 {
-			changes = appendOutcome(ctx, changes, offsetsDeleted(req.Group, t.Topic, len(t.Partitions)), errorAt(errs, i, err))
+		c := audit.Change{Action: offsetsDeleted, Group: req.Group, Topic: t.Topic}
+		for _, c := range stored.describe(c, t.Partitions) {
+			changes = appendOutcome(ctx, changes, c, errorAt(errs, i, err))
 		}
 	}
 	s.audit(ctx, r, changes...)
@@ -51,8 +54,54 @@ func (s *Server) offsetDelete(ctx context.Context, r *Request, req *kmsg.OffsetD
 	return resp, nil
 }
 
-func offsetsDeleted(id, topic string, partitions int) audit.Change {
-	return audit.Change{Action: "offsets deleted", Group: id, Topic: topic, Item: human.Count(partitions, "partition")}
+const offsetsDeleted = "offsets deleted"
+
+// storedOffsets has a group's offsets by topic, so that the history can show what a deletion has removed. It is nil if they
+// could not be read.
+type storedOffsets map[string][]group.PartitionOffset
+
+func (s *Server) storedOffsets(ctx context.Context, id string) storedOffsets {
+	fetched, err := s.Groups.Fetch(ctx, &group.FetchRequest{Group: id, Epoch: -1})
+	if err != nil {
+		return nil
+	}
+	stored := storedOffsets{}
+	for _, t := range fetched.Topics {
+		stored[t.Topic] = t.Offsets
+	}
+	return stored
+}
+
+// describe returns c with the offsets of some partitions of its topic as the old value, or nothing if they have none.
+func (stored storedOffsets) describe(c audit.Change, partitions []int32) []audit.Change {
+	if stored == nil {
+		c.Old = audit.Unknown
+		return []audit.Change{c}
+	}
+	partitions = slices.Sorted(slices.Values(partitions))
+	var offsets audit.PartitionValues
+	for _, o := range stored[c.Topic] {
+		if _, found := slices.BinarySearch(partitions, o.Partition); found {
+			offsets.Add(o.Partition, o.Offset, nil)
+		}
+	}
+	return offsets.Flush(nil, c)
+}
+
+// describeAll returns c once for each topic, or unchanged if there is none.
+func (stored storedOffsets) describeAll(c audit.Change) (changes []audit.Change) {
+	if len(stored) == 0 {
+		return []audit.Change{c}
+	}
+	for _, name := range slices.Sorted(maps.Keys(stored)) {
+		var offsets audit.PartitionValues
+		for _, o := range stored[name] {
+			offsets.Add(o.Partition, o.Offset, nil)
+		}
+		c.Topic = name
+		changes = offsets.Flush(changes, c)
+	}
+	return changes
 }
 
 // errorAt returns the error of a whole request, or else that of its item i.

@@ -34,7 +34,8 @@ func (s *Server) deleteShareGroupOffsets(ctx context.Context, r *Request, req *k
 	}
 	var changes []audit.Change
 	for i, t := range topics {
-		changes = appendOutcome(ctx, changes, offsetsDeleted(req.GroupID, t.Name, len(t.Partitions)), errorAt(errs, i, err))
+		c := audit.Change{Action: offsetsDeleted, Group: req.GroupID, Topic: t.Name, Old: audit.Unknown}
+		changes = appendOutcome(ctx, changes, c, errorAt(errs, i, err))
 	}
 	s.audit(ctx, r, changes...)
 	if err != nil {
