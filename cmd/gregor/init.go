@@ -122,6 +122,7 @@ func (o *initOptions) create(hosts []string) (*initResult, error) {
 			human.ShellWord(c.Backup), human.ShellWord(c.BackupBrokers()), human.ShellWord(c.Path(first.Folder(), setup.BackupConfig)))
 	default:
 		r.note("%s takes a backup every night; try it there with: sudo systemctl start gregor-backup", first.Host)
+		r.note("if the store needs credentials, add them to %s before you install that folder", o.path(first.Folder()+"/backup.env"))
 	}
 	r.noteSingleController(c)
 	return r, nil

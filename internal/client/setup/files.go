@@ -45,6 +45,12 @@ const (
 //go:embed install.sh
 var installScript string
 
+// alertRules is a copy, because a package can embed only its own files.
+//
+//go:generate cp ../../../deploy/monitoring/alerts.yaml alerts.yaml
+//go:embed alerts.yaml
+var alertRules string
+
 // A files has the contents of files by their paths, with slashes.
 type files map[string]string
 
@@ -198,8 +204,9 @@ sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule require
 		tokenFile:                    s.token + "\n",
 		"monitoring/" + certs.CAFile: ca,
 		targetsFile:                  c.targets(),
-		PrometheusConfig: `# The other files are found beside this one. gregor's deb and rpm install the alert rules.
-rule_files: [/usr/share/gregor/alerts.yaml]
+		"monitoring/alerts.yaml":     alertRules,
+		PrometheusConfig: `# The other files are found beside this one.
+rule_files: [alerts.yaml]
 scrape_configs:
   - job_name: gregor
     scheme: https

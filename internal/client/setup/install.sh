@@ -28,6 +28,9 @@ if [ -e $etc/node.pem ]; then
   [ "$installed" = "$node" ] || fail "this folder is for node $node, but this machine is node $installed"
   put node.pem
   echo "node $node has the certificate of this folder"
+  for file in server.properties backup.env; do
+    [ ! -e $file ] || cmp -s $file $etc/$file || echo "$etc/$file differs from this folder's, and was kept; edit it there"
+  done
 else
   [ ! -e $etc/state/cluster ] || fail "gregor has run on this machine with another configuration"
   if [ -e backup.env ]; then

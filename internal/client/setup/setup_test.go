@@ -134,3 +134,10 @@ func TestBadInput(t *testing.T) {
 	f("a", "ftp://b", "invalid backup URL")
 	f("k1 1k.example 10.0.0.1", "/var/lib/gregor-backups", "<nil>")
 }
+
+func TestAlertRulesAreCurrent(t *testing.T) {
+	want, err := os.ReadFile("../../../deploy/monitoring/alerts.yaml")
+	if err != nil || string(want) != alertRules {
+		t.Errorf("alerts.yaml differs from the one in deploy/monitoring (%v); run make generate", err)
+	}
+}
