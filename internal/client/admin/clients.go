@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/support/probetopic"
+	"github.com/gregor-kafka/gregor/internal/support/topic"
 )
 
 var errNoClientList = errors.New("it runs Apache Kafka or an earlier release of gregor")
@@ -139,9 +141,9 @@ func (c *ClientInfo) add(seen extension.Client) {
 	c.Reads, c.ReadRate = mergeUses(c.Reads, seen.Reads)
 }
 
-// mergeUses returns one entry for each topic, sorted by name, and the sum of their rates.
+// mergeUses returns one entry for each topic, sorted by name, and the sum of their rates. It leaves out those of probes.
 func mergeUses(a, b []extension.TopicUse) (merged []extension.TopicUse, rate float64) {
-	all := slices.Concat(a, b)
+	all := slices.DeleteFunc(slices.Concat(a, b), func(u extension.TopicUse) bool { return probetopic.Named(u.Topic) })
 	slices.SortFunc(all, func(a, b extension.TopicUse) int { return strings.Compare(a.Topic, b.Topic) })
 	merged = []extension.TopicUse{}
 	for _, u := range all {
@@ -154,6 +156,20 @@ func mergeUses(a, b []extension.TopicUse) (merged []extension.TopicUse, rate flo
 		}
 	}
 	return merged, rate
+}
+
+// FirstTopics returns up to n topics to show for a client, and the number of the others. An internal topic of Kafka Streams,
+// whose name is long, is shown only if there is no other.
+func FirstTopics(uses []extension.TopicUse, n int) (names []string, more int) {
+	for _, u := range uses {
+		if len(names) < n && !topic.OfStreams(u.Topic) {
+			names = append(names, u.Topic)
+		}
+	}
+	if len(names) == 0 && len(uses) > 0 {
+		names = append(names, uses[0].Topic)
+	}
+	return names, len(uses) - len(names)
 }
 
 // A ClientOrder is a way to sort clients.

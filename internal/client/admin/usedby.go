@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
@@ -18,12 +19,18 @@ import (
 type Usage struct {
 	list *Clients // nil if err is set
 	err  error
+
+	groups func() []GroupSummary // loads them once
 }
 
 // LoadUsage asks the brokers for their clients. A failure becomes part of the descriptions, because it must not stop a plan.
 func (c *Client) LoadUsage(ctx context.Context) Usage {
 	list, err := c.ListClients(ctx, "", "")
-	return Usage{list, err}
+	groups := sync.OnceValue(func() []GroupSummary {
+		groups, _, _ := c.SummarizeGroups(ctx, LagOptions{}) // the list of clients names the brokers that do not respond
+		return groups
+	})
+	return Usage{list, err, groups}
 }
 
 // A UsedBy describes the clients of one resource.
@@ -38,10 +45,23 @@ func (u UsedBy) String() string {
 	return strings.Join(slices.Concat([]string{u.Summary}, u.Details), "\n  ")
 }
 
-// OfTopic describes the clients that have written or read a topic.
+// OfTopic describes the clients that have written or read a topic, and the groups that have offsets in it, because
+// those outlast a broker's restart.
 func (u Usage) OfTopic(name string) UsedBy {
 	isTopic := func(topic string) bool { return topic == name }
-	return u.describe("topic "+name, func(c *ClientInfo) string { return activity(c, isTopic, true, true) })
+	return u.describe("topic "+name, func(c *ClientInfo) string { return activity(c, isTopic, true, true) }, u.groupsOf(name)...)
+}
+
+func (u Usage) groupsOf(topic string) (lines []string) {
+	if u.err != nil {
+		return nil
+	}
+	for _, g := range u.groups() {
+		if slices.ContainsFunc(g.Topics, func(t GroupTopic) bool { return t.Topic == topic }) {
+			lines = append(lines, fmt.Sprintf("group %q", g.Group.Group))
+		}
+	}
+	return lines
 }
 
 // OfUser describes the clients of a user.
@@ -120,36 +140,38 @@ func activity(c *ClientInfo, selects func(topic string) bool, writes, reads bool
 	return strings.Join(done, " and ")
 }
 
-// describe lists the clients for which use returns a text.
-func (u Usage) describe(resource string, use func(*ClientInfo) string) (by UsedBy) {
-	const shown = 10
+// describe lists the clients for which use returns a text, and then other users of a resource.
+func (u Usage) describe(resource string, use func(*ClientInfo) string, others ...string) (by UsedBy) {
 	if u.err != nil {
 		return UsedBy{Summary: fmt.Sprintf("the clients of %s are unknown: %s", resource, ErrorText(u.err))}
 	}
-	count := 0
+	var clients []string
 	for i := range u.list.Clients {
 		c := &u.list.Clients[i]
-		text := use(c)
-		if text == "" {
-			continue
-		}
-		count++
-		if count <= shown {
-			by.Details = append(by.Details, fmt.Sprintf("%q with client ID %q on %s %s", c.User(), c.ClientID, c.Address, text))
+		if text := use(c); text != "" {
+			clients = append(clients, fmt.Sprintf("%q with client ID %q on %s %s", c.User(), c.ClientID, c.Address, text))
 		}
 	}
-	if count > shown {
-		by.Details = append(by.Details, fmt.Sprintf(`and %d more; see "gregor clients"`, count-shown))
-	}
-	by.Found = count > 0
-	by.Summary = resource + " is used by:"
+	since := u.list.Since.Format(time.RFC3339)
+	by.Details = slices.Concat(firstLines(clients, "gregor clients"), firstLines(others, "gregor groups list"), u.list.Warnings)
+	by.Found = len(clients)+len(others) > 0
 	switch {
 	case by.Found:
+		by.Summary = resource + " is used by:"
+		by.Details = append(by.Details, "clients from before "+since+" are not known")
 	case len(u.list.Warnings) > 0:
 		by.Summary = "the clients of " + resource + " are not all known:"
 	default:
-		by.Summary = fmt.Sprintf("no client has used %s since %s", resource, u.list.Since.Format(time.RFC3339))
+		by.Summary = fmt.Sprintf("no client has used %s since %s", resource, since)
 	}
-	by.Details = append(by.Details, u.list.Warnings...)
 	return by
+}
+
+// firstLines shortens a list, and names the command that shows all of it.
+func firstLines(lines []string, command string) []string {
+	const shown = 10
+	if len(lines) <= shown {
+		return lines
+	}
+	return append(lines[:shown], fmt.Sprintf("and %d more; see %q", len(lines)-shown, command))
 }

@@ -21,17 +21,17 @@ type clientsView struct {
 type clientRow struct{ admin.ClientInfo }
 
 // clientTopicsShown limits the topics in one cell, because a mirror or a backup reads all.
-const clientTopicsShown = 5
+const clientTopicsShown = 3
 
 // A clientTopics is the content of a cell with topics.
 type clientTopics struct {
-	Shown []extension.TopicUse
+	Shown []string
 	More  int
 }
 
 func firstTopics(uses []extension.TopicUse) clientTopics {
-	n := min(len(uses), clientTopicsShown)
-	return clientTopics{uses[:n], len(uses) - n}
+	shown, more := admin.FirstTopics(uses, clientTopicsShown)
+	return clientTopics{shown, more}
 }
 
 // Written returns the topics that the client writes.
@@ -70,8 +70,6 @@ func clientsPage(r *request) (*page, error) {
 	columns := []column[row]{
 		textColumn("user", "User", (*row).User),
 		textColumn("client-id", "Client ID", func(c *row) string { return c.ClientID }),
-		textColumn("address", "Address", func(c *row) string { return c.Address }),
-		textColumn("library", "Library", (*row).Library),
 		plainColumn[row]("Writes"),
 		plainColumn[row]("Reads"),
 		numberColumn("in", "In", func(c *row) float64 { return c.WriteRate }),

@@ -31,13 +31,9 @@ func Clients(l *admin.Clients) string {
 
 // usedTopics returns the first few topics of a client.
 func usedTopics(uses []extension.TopicUse) string {
-	const shown = 3
-	var names []string
-	for _, u := range uses[:min(len(uses), shown)] {
-		names = append(names, u.Topic)
-	}
-	if len(uses) > shown {
-		names = append(names, fmt.Sprintf("+%d", len(uses)-shown))
+	names, more := admin.FirstTopics(uses, 3)
+	if more > 0 {
+		names = append(names, fmt.Sprintf("+%d", more))
 	}
 	return strings.Join(names, ",")
 }

@@ -72,6 +72,11 @@ func TestClientsOfAllBrokers(t *testing.T) {
 		list, err := operator.ListClients(s.Context(), "", "")
 		s.Must(err)
 		s.Want("the list is older than the restart", list.Since.Before(restarted), false)
+
+		s.CommitAt("nightly", "idle", 0)
+		lines := operator.LoadUsage(s.Context()).OfTopic("idle").Details
+		s.WantOne(lines, `group "nightly"`)
+		s.WantOne(lines, "clients from before "+list.Since.Format(time.RFC3339))
 	})
 }
 
