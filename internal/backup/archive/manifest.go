@@ -45,6 +45,9 @@ type Manifest struct {
 	ACLs   []ACL    `json:"acls"`
 	Quotas []Quota  `json:"quotas"`
 
+	// TopicPolicy has the cluster-wide values of the keys gregor.topic.policy.*.
+	TopicPolicy map[string]string `json:"topicPolicy,omitempty"`
+
 	// Authorizer is nil if the cluster may have ACLs that the backup lacks, and in the manifests of earlier releases. See Policy.
 	Authorizer *acl.Settings `json:"authorizer,omitempty"`
 	// Guards is empty for Kafka, and in the manifests of earlier releases.

@@ -76,6 +76,17 @@ func (r *run) readGuards(ctx context.Context) (guards accessstate.Guards) {
 	return guards
 }
 
+func (r *run) readTopicPolicy(ctx context.Context) (policy map[string]string) {
+	err := r.retry(ctx, func() (err error) {
+		policy, err = r.Cluster.TopicPolicy(ctx)
+		return err
+	})
+	if err != nil && !isFinal(err) {
+		r.addGap("the topic policy", err)
+	}
+	return policy
+}
+
 func (r *run) readSettings(ctx context.Context, hasAuthorizer bool) *acl.Settings {
 	settings, _, _ := r.Cluster.AccessSettings(ctx, hasAuthorizer) // after an error, a restore compares with the defaults
 	return &settings

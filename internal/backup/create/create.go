@@ -146,7 +146,9 @@ func (r *run) read(ctx context.Context) (*archive.Manifest, error) {
 	guards := r.readGuards(ctx) // before the ACLs, or one that is applied meanwhile would count as removed
 	acls, authorizer := r.readACLs(ctx)
 	quotas := r.readQuotas(ctx)
+	policy := r.readTopicPolicy(ctx)
 	m := r.manifest(c.ends)
+	m.TopicPolicy = policy
 	m.Authorizer, m.Guards = authorizer, guards
 	if authorizer == nil { // the ACLs that the backup lacks must not count as removed
 		m.Guards.Applied = nil

@@ -8,6 +8,7 @@ import (
 	"math"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/config"
@@ -134,7 +135,8 @@ func newArchivePlan(ctx context.Context, o *Options) (*plan, error) {
 	return p, p.checkReaders(s)
 }
 
-// accessRecords returns the ACLs and quotas of a snapshot, and the lists that keep removed users and ACLs from returning.
+// accessRecords returns the ACLs, quotas and topic policy of a snapshot, and the lists that keep removed users and ACLs
+// from returning.
 func (p *plan) accessRecords(s *archive.Snapshot) (records []metadata.Record) {
 	for _, a := range s.ACLs {
 		b := a.Binding()
@@ -161,6 +163,14 @@ func (p *plan) accessRecords(s *archive.Snapshot) (records []metadata.Record) {
 		for _, key := range slices.Sorted(maps.Keys(q.Limits)) {
 			records = append(records, &metadata.ClientQuotaRecord{Entity: entity, Key: key, Value: q.Limits[key]})
 		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(s.TopicPolicy)) {
+		value := s.TopicPolicy[key]
+		if !strings.HasPrefix(key, config.PolicyKeyPrefix) || config.ValidateEachDynamic(map[string]string{key: value}, false) != nil {
+			p.warnf("%q=%q was skipped, because it is no valid rule of a topic policy", key, value)
+			continue
+		}
+		records = append(records, &metadata.ConfigRecord{ResourceType: metadata.ResourceBroker, Name: key, Value: &value})
 	}
 	return append(records, s.Guards.Applied.Records()...)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/objectstore/storetest"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -69,6 +70,17 @@ func TestArchiveKeepsThePartitionCountOfGroups(t *testing.T) {
 	must(t, err)
 	if got := len(p.image.Topic("__consumer_offsets").Partitions); got != 2 {
 		t.Errorf("got %d partitions, want 2", got)
+	}
+}
+
+func TestArchiveKeepsTheTopicPolicy(t *testing.T) {
+	const valid, invalid, other = "gregor.topic.policy.max.partitions", "gregor.topic.policy.name.pattern", "max.connections"
+	_, o := archiveFixture(t, func(m *archive.Manifest) { m.TopicPolicy = map[string]string{valid: "4", invalid: "(", other: "1"} })
+	p, err := newArchivePlan(t.Context(), &o)
+	must(t, err)
+	got := p.image.Configs(metadata.ConfigResource{Type: metadata.ResourceBroker})
+	if got[valid] != "4" || got[invalid] != "" || got[other] != "" {
+		t.Errorf("got the cluster's configs %v", got)
 	}
 }
 

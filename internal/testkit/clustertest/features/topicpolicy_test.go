@@ -136,3 +136,15 @@ func TestPolicyClassStopsTheStartup(t *testing.T) {
 		}
 	})
 }
+
+func TestBackupHasTopicPolicy(t *testing.T) {
+	withFeatures(t, 1, "", func(s *harness.Site) {
+		s.Create("t", 1)
+		s.SetConfig(kmsg.ConfigResourceTypeBroker, "", "gregor.topic.policy.max.partitions", "4")
+		s.SetConfig(kmsg.ConfigResourceTypeBroker, "", "max.connections", "500")
+		r := s.NewRepository()
+		m, err := r.Load(s.Context(), s.BackUp(r).ID)
+		s.Must(err)
+		s.Want("the policy in the backup", m.TopicPolicy, "map[gregor.topic.policy.max.partitions:4]")
+	})
+}
