@@ -16,7 +16,7 @@ func historyCommand() *cobra.Command {
 	cmd := adminCommand(&cobra.Command{
 		Use: "history", Short: "Show who has changed topics, groups, users and settings", Args: cobra.NoArgs,
 		Long: `Show the latest changes in the cluster, oldest first: who has made each, from where, and the old and the new value.
-Secrets are never recorded. Every broker has the same history, which keeps about the last 8,000 changes.
+Secrets are never recorded. Every broker has the same history, which keeps about the last 6,500 changes.
 
 The command needs Describe on the cluster, and leaves out what its user may not describe. -o json adds the client IDs.`,
 		Example: `  gregor history

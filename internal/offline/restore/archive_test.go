@@ -74,8 +74,8 @@ func TestArchiveKeepsThePartitionCountOfGroups(t *testing.T) {
 }
 
 func TestArchiveKeepsTheTopicPolicy(t *testing.T) {
-	const valid, invalid, other = "gregor.topic.policy.max.partitions", "gregor.topic.policy.name.pattern", "max.connections"
-	_, o := archiveFixture(t, func(m *archive.Manifest) { m.TopicPolicy = map[string]string{valid: "4", invalid: "(", other: "1"} })
+	const valid, invalid, other = "gregor.topic.policy.max.partitions", "gregor.topic.policy.max.retention.ms", "max.connections"
+	_, o := archiveFixture(t, func(m *archive.Manifest) { m.TopicPolicy = map[string]string{valid: "4", invalid: "long", other: "1"} })
 	p, err := newArchivePlan(t.Context(), &o)
 	must(t, err)
 	got := p.image.Configs(metadata.ConfigResource{Type: metadata.ResourceBroker})
