@@ -77,7 +77,7 @@ func (s *Server) alter(ctx context.Context, r *Request, requested []alteration, 
 		if err == nil { // err is the error of the whole request
 			requested[i].err = results[n]
 		}
-		if a := &requested[i]; a.err == nil && !validateOnly && a.Resource.Type == metadata.ResourceBroker && s.mayCordon(a) {
+		if a := &requested[i]; a.err == nil && !validateOnly && s.mayCordon(a) {
 			s.awaitCordon(ctx, s.Metadata().Configs(a.Resource)[controller.CordonedKey])
 		}
 	}

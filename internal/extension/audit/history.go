@@ -69,7 +69,8 @@ func (f *Filter) matches(by Author, c *Change) bool {
 // covers reports whether the topic or group of a change includes the wanted one.
 func covers(changed, wanted string) bool {
 	prefix, isPattern := strings.CutSuffix(changed, "*")
-	return wanted == "" || changed == wanted || isPattern && strings.HasPrefix(wanted, prefix)
+	includes := isPattern && strings.HasPrefix(wanted, prefix)
+	return wanted == "" || changed == wanted || includes
 }
 
 // Name returns the author's principal without the usual type.

@@ -105,7 +105,8 @@ func (c *Conn) setCaller(caller security.Caller) {
 func (c *Conn) DisconnectUser(user security.Principal) (closed int) {
 	return c.server.disconnect(func(other *Conn) bool {
 		p := other.principal.Load()
-		return p != nil && *p == user && other != c && !other.IsNode()
+		isOfUser := p != nil && *p == user
+		return isOfUser && other != c && !other.IsNode()
 	})
 }
 
