@@ -37,7 +37,13 @@ func (s *Server) serveMirror(ctx context.Context, r *Request, request mirroring.
 		return mirroring.Response{Error: reason}, nil
 	}
 	response := s.Mirrors(ctx, request)
-	s.auditPolled(ctx, r, describeMirrorCommand(request, response)...)
+	changes := describeMirrorCommand(request, response)
+	switch request.Action {
+	case mirroring.Promote, mirroring.Failover, mirroring.Drill, mirroring.KeepDrill, mirroring.EndDrill:
+		s.auditPolled(ctx, r, changes...)
+	default:
+		s.audit(ctx, r, changes...)
+	}
 	return response, nil
 }
 

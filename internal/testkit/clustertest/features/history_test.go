@@ -154,6 +154,9 @@ func TestEveryChangeLeavesTrace(t *testing.T) {
 		source.Create("copied", 1)
 		s.MirrorFrom(source, func(d *mirroring.Definition) { d.AllowWiderAccess = true })
 		f("MirrorTag", "mirror command executed: mirror ")
+		s.Mirror(mirroring.Pause)
+		s.Mirror(mirroring.Pause) // two requests that look alike, as two changes of a definition do
+		f("MirrorTag", "mirror command executed: mirror ", "mirror command executed: mirror ")
 		s.Stop(1)
 		time.Sleep(20 * time.Second)
 		harness.Request[*kmsg.UnregisterBrokerResponse](s.TestCluster, 2, 9092, 0, &kmsg.UnregisterBrokerRequest{BrokerID: 1})
