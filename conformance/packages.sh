@@ -2,6 +2,7 @@
 # The release artifacts, installed outside the checkout; sourced by run. LONG=1 adds the checks that compile gregor.
 
 PACKAGES=$WORK/packages
+BUNDLED_TARGETS=(linux_amd64 darwin_arm64 windows_amd64) # the first of each xz archive, and one at an offset
 
 release_tool() { "$PACKAGES/release" "$@"; }
 
@@ -33,6 +34,59 @@ chart_is_usable() {
     cmp "$dir"/*_alerts.yaml ../deploy/monitoring/alerts.yaml && cmp "$dir"/*_dashboard.json ../deploy/monitoring/dashboard.json
 }
 
+# bundle_stand_ins writes the Maven bundle for programs that only print their platform, which compile quickly.
+bundle_stand_ins() (
+  local target binaries=()
+  mkdir -p "$PACKAGES/stand-ins/cmd/gregor" && cd "$PACKAGES/stand-ins" &&
+    echo 'module github.com/gregor-kafka/gregor' >go.mod &&
+    echo 'package main; import "runtime"; func main() { println(runtime.GOOS, runtime.GOARCH) }' >cmd/gregor/main.go || exit 1
+  for target in "${BUNDLED_TARGETS[@]}"; do
+    CGO_ENABLED=0 GOOS=${target%_*} GOARCH=${target#*_} go build -trimpath -buildvcs=false -ldflags=-s -o "$target" ./cmd/gregor || exit 1
+    binaries+=(-binary "$PWD/$target")
+  done
+  release_tool -root "$OLDPWD/.." -version v0.99.0 -only maven "${binaries[@]}" -out "$PWD/dist" && unzip -q dist/*_maven.zip -d repository
+)
+
+# resolve_bundle lets Maven collect the class path of a project whose only dependency is the one in the manual.
+resolve_bundle() {
+  local dir=$PACKAGES/stand-ins
+  rm -rf "$WORK/maven-repository/io/github/gregor-kafka"
+  {
+    echo '<project><modelVersion>4.0.0</modelVersion><groupId>example</groupId><artifactId>app</artifactId><version>1</version>'
+    echo "<repositories><repository><id>folder</id><url>file://$dir/repository</url></repository></repositories><dependencies>"
+    sed -n '/^<dependency>/,/^<\/dependency>/{s/local-SNAPSHOT/0.99.0/; p}' ../docs/testing-java.md
+    echo '</dependencies></project>'
+  } >"$dir/pom.xml"
+  mvn -B -q --strict-checksums -f "$dir/pom.xml" -Dmaven.repo.local="$WORK/maven-repository" \
+    dependency:copy-dependencies -DoutputDirectory="$dir/jars"
+}
+
+# extract_as TARGET CLASS_PATH starts a cluster in a JVM that reports another platform, and prints the JVM's output. No
+# stand-in serves a cluster, so the result is only the file in the cache.
+extract_as() {
+  local dir=$PACKAGES/stand-ins
+  rm -rf "$dir/cache"
+  echo 'void main() { System.setProperty("os.name", System.getenv("OS")); System.setProperty("os.arch", System.getenv("ARCH"));
+    io.github.gregorkafka.GregorCluster.builder().start(); }' >"$dir/Start.java"
+  env -u GREGOR_BINARY OS="${1%_*}" ARCH="${1#*_}" XDG_CACHE_HOME="$dir/cache" \
+    java -XX:TieredStopAtLevel=1 -cp "$2" "$dir/Start.java" 2>&1 || true
+}
+
+bundle_yields_each_binary() {
+  local dir=$PACKAGES/stand-ins target
+  for target in "${BUNDLED_TARGETS[@]}"; do
+    extract_as "$target" "$dir/jars/*" && cmp "$dir/$target" "$dir"/cache/gregor/java/*/gregor* || return 1
+  done
+}
+
+# The directory takes precedence over the jar, and moves the binary by one byte.
+bundle_explains_failures() {
+  local dir=$PACKAGES/stand-ins properties=io/github/gregorkafka/linux_amd64/binary.properties
+  extract_as linux_amd64 "$dir/jars/gregor-0.99.0.jar" | grep -F 'needs its dependency org.tukaani:xz' &&
+    unzip -q "$dir/jars/gregor-0.99.0.jar" "$properties" -d "$dir/moved" && sed -i 's/^offset=0$/offset=1/' "$dir/moved/$properties" &&
+    extract_as linux_amd64 "$dir/moved:$dir/jars/*" | grep -F "gregor's jar is corrupt" && ! ls "$dir"/cache/gregor/java/*/gregor
+}
+
 workflows_pass() { { command -v actionlint || from_conda_forge actionlint; } && actionlint ../.github/workflows/*.yml; }
 
 # commit_checkout makes a repository whose only commit has the files of the checkout and the tag v0.99.0.
@@ -54,9 +108,10 @@ go_install() (
 )
 
 # two_builds_are_identical gives the second build another folder, umask, time zone, locale, line ending setting and Go environment.
+# The first must fit the limits of the registries.
 two_builds_are_identical() (
   local first=$PACKAGES/repository second="$PACKAGES/another folder"
-  make -C "$first" release || exit 1
+  make -C "$first" release RELEASE_FLAGS='-published /dev/null' || exit 1
   umask 077
   git clone -q -c core.autocrlf=true "$first" "$second" &&
     TZ=Asia/Tokyo LC_ALL=C.UTF-8 USER=other GOMAXPROCS=3 GOFLAGS=-tags=other GOAMD64=v2 CGO_ENABLED=1 make -C "$second" release &&
@@ -73,7 +128,7 @@ uncached_build_is_identical() {
 # all_artifacts_exist also checks that each archive and package has the binary of its platform.
 all_artifacts_exist() (
   set -o pipefail
-  cd "$PACKAGES/repository/dist" && ls gregor_0.99.0{.cdx.json,_chart.tgz,_alerts.yaml,_dashboard.json,_linux{,_amd64,_arm64}.oci.tar} || exit 1
+  cd "$PACKAGES/repository/dist" && ls gregor_0.99.0{.cdx.json,_chart.tgz,_alerts.yaml,_dashboard.json,_maven.zip,_linux{,_amd64,_arm64}.oci.tar} || exit 1
   is_for() { cat >"$PACKAGES/binary" && [ "$(go version -m "$PACKAGES/binary" | grep -cxE "\sbuild\s(GOOS=$1|GOARCH=$2|CGO_ENABLED=0)")" = 3 ]; }
   [ "$(find . -name '*.whl' | wc -l)" = 6 ] || exit 1
   for arch in amd64 arm64; do
@@ -86,7 +141,7 @@ all_artifacts_exist() (
   done
 )
 
-check "the package managers are installed" need rpm unzip ip:iproute2 bwrap:bubblewrap systemd-analyze:systemd
+check "the package managers are installed" need rpm unzip xz:xz-utils ip:iproute2 bwrap:bubblewrap systemd-analyze:systemd
 check "the release tool packages gregor" package_gregor
 check "the checksums verify and list every file" checksums_verify "$PACKAGES/given/old"
 in_private_root deb "$PACKAGES/given"
@@ -95,12 +150,16 @@ in_private_root disks "$PACKAGES/given"
 in_private_root init "$PACKAGES/given"
 in_private_root archive "$PACKAGES/given"
 check "the release has the chart, the alert rules and the dashboard" chart_is_usable
+check "the release tool writes a Maven bundle for three platforms" bundle_stand_ins
+check "Maven resolves the manual's dependency from the bundle" resolve_bundle
+check "the jar extracts the binary of each platform" bundle_yields_each_binary
+check "the jar reports a missing XZ library, and a corrupt binary" bundle_explains_failures
 check "actionlint accepts the workflows" workflows_pass
 if [ -n "${LONG:-}" ]; then
   check "the checkout is committed to a new repository" commit_checkout
   check "go install builds gregor from a git URL" go_install
   in_private_root go-install "$PACKAGES/installed"
-  check "two builds of all targets in different folders are identical" two_builds_are_identical
+  check "two builds of all targets in different folders are identical, and fit the registries" two_builds_are_identical
   check "a build with an empty cache is identical" uncached_build_is_identical
   check "all artifacts exist, with the binaries of their platforms" all_artifacts_exist
   check "the checksums of all artifacts verify" checksums_verify "$PACKAGES/repository/dist"

@@ -37,6 +37,13 @@
       <version>5.8.2</version> <!-- the oldest supported version -->
       <scope>provided</scope>
     </dependency>
+    <dependency>
+      <groupId>org.tukaani</groupId>
+      <artifactId>xz</artifactId>
+      <version>1.13</version>
+      <scope>runtime</scope>
+      <optional>true</optional> <!-- only the artifact for repositories needs it -->
+    </dependency>
   </dependencies>
 
   <build>

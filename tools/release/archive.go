@@ -3,6 +3,7 @@ package main
 import (
 	"archive/tar"
 	"archive/zip"
+	"bytes"
 	"errors"
 	"io"
 	"path"
@@ -47,13 +48,17 @@ func (r *release) writeArchive(archive string, b binary) error {
 }
 
 func writeTarGz(w io.Writer, files []file, at time.Time) error {
+	return writeTarGzEntries(w, directoriesOf(files), files, at)
+}
+
+func writeTarGzEntries(w io.Writer, dirs []string, files []file, at time.Time) error {
 	compressed, err := gzip.NewWriterLevel(w, compressionLevel)
 	if err != nil {
 		return err
 	}
 	compressed.ModTime = at
 	archive := tar.NewWriter(compressed)
-	for _, dir := range directoriesOf(files) {
+	for _, dir := range dirs {
 		if err := archive.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: dir + "/", Mode: 0o755, ModTime: at}); err != nil {
 			return err
 		}
@@ -73,7 +78,31 @@ func writeTarGz(w io.Writer, files []file, at time.Time) error {
 	return errors.Join(archive.Close(), compressed.Close())
 }
 
+// zipDataDescriptor is the flag of a zip entry whose sizes follow its data instead of being in its header.
+const zipDataDescriptor = 1 << 3
+
+// writeZip writes a zip file without data descriptors, because PyPI rejects a wheel that has one. Package zip omits
+// them only for entries that are already compressed, so the entries are copied from a first version.
 func writeZip(w io.Writer, files []file, at time.Time) error {
+	var streamed bytes.Buffer
+	if err := streamZip(&streamed, files, at); err != nil {
+		return err
+	}
+	compressed, err := zip.NewReader(bytes.NewReader(streamed.Bytes()), int64(streamed.Len()))
+	if err != nil {
+		return err
+	}
+	archive := zip.NewWriter(w)
+	for _, entry := range compressed.File {
+		entry.Flags &^= zipDataDescriptor
+		if err := archive.Copy(entry); err != nil {
+			return err
+		}
+	}
+	return archive.Close()
+}
+
+func streamZip(w io.Writer, files []file, at time.Time) error {
 	if earliest := time.Date(1980, 1, 1, 0, 0, 0, 0, time.UTC); at.Before(earliest) { // of the zip format
 		at = earliest
 	}

@@ -14,6 +14,7 @@ import (
 const (
 	jarSuffix  = ".jar"
 	javaSource = "packages/java"
+	jarPackage = "io/github/gregorkafka/"
 	jarPOM     = "META-INF/maven/io.github.gregor-kafka/gregor/pom.xml" // where Maven's install-file looks
 
 	jarManifest = "Manifest-Version: 1.0\r\nAutomatic-Module-Name: io.github.gregorkafka\r\nImplementation-Version: %s\r\n\r\n"
@@ -40,18 +41,23 @@ func (k kind) needsJava() bool { return k == kindJar || k == kindMaven }
 
 func (r *release) javaProject() string { return filepath.Join(r.work, "java") }
 
-// skipJarsWithoutJava removes the jars from the default kinds if they cannot be compiled, and returns a warning for the
-// user. It fails instead if -only names them.
-func (o *options) skipJarsWithoutJava(ctx context.Context) (warning string, err error) {
+// skipJarsWithoutTools removes the jars that this machine cannot build from the default kinds, and returns a warning
+// for the user. It fails instead if -only names them.
+func (o *options) skipJarsWithoutTools(ctx context.Context) (warning string, err error) {
 	if !slices.ContainsFunc(o.kinds, kind.needsJava) {
 		return "", nil
 	}
+	skipped := []kind{kindJar, kindMaven}
 	err = findJavaTools(ctx)
+	if err == nil && slices.Contains(o.kinds, kindMaven) {
+		skipped = []kind{kindMaven}
+		err = findXZ()
+	}
 	if err == nil || !o.defaultKinds {
 		return "", err
 	}
-	o.kinds = slices.DeleteFunc(slices.Clone(o.kinds), kind.needsJava)
-	return fmt.Sprintf("warning: no jar was built, because %v\n", err), nil
+	o.kinds = slices.DeleteFunc(slices.Clone(o.kinds), func(k kind) bool { return slices.Contains(skipped, k) })
+	return fmt.Sprintf("warning: skipped %s, because %v\n", join(skipped), err), nil
 }
 
 // compileJava returns the class files of the jars. Maven downloads JUnit's API with the user's mirrors and proxies. It
@@ -85,36 +91,41 @@ func filesIn(dir string) (files []file, err error) {
 	return files, err
 }
 
-// writeJar writes the jar for one platform.
+// writeJar writes the jar for one platform. Its binary is an ordinary entry, so that the jar needs no other library.
 func (r *release) writeJar(path string, b binary) error {
-	files, err := r.jarFiles(r.sourceFile(jarPOM, javaSource+"/pom.xml"), b)
+	properties, err := binaryProperties(b, "")
 	if err != nil {
 		return err
 	}
+	files := append(r.jarLibrary(r.sourceFile(jarPOM, javaSource+"/pom.xml"), b),
+		properties,
+		file{name: jarDirectory(b.target) + b.target.executable(), mode: 0o755, from: b.path})
 	return createFile(path, func(w io.Writer) error { return writeZip(w, files, r.source.time) })
 }
 
-// jarFiles returns the classes, the pom and the binaries, in the layout that Binary.java reads.
-func (r *release) jarFiles(pom file, binaries ...binary) ([]file, error) {
-	files := []file{
+// jarLibrary returns the classes, the pom, and the licenses for a jar with the given binaries.
+func (r *release) jarLibrary(pom file, binaries ...binary) []file {
+	return append([]file{
 		generatedFile("META-INF/MANIFEST.MF", fmt.Appendf(nil, jarManifest, r.source.version.bare())), // must be first
 		r.sourceFile("META-INF/LICENSE", "LICENSE"),
 		generatedFile("META-INF/"+thirdPartyName, thirdPartyLicenses(r.modules, binaries...)),
 		pom,
+	}, r.classes...)
+}
+
+func jarDirectory(t target) string { return jarPackage + t.os() + "_" + t.arch() + "/" }
+
+// binaryProperties returns the file in which Binary.java looks a platform up. The location consists of further lines,
+// and is empty if the binary is next to that file.
+func binaryProperties(b binary, location string) (file, error) {
+	info, err := os.Stat(b.path)
+	if err != nil {
+		return file{}, err
 	}
-	for _, b := range binaries {
-		info, err := os.Stat(b.path)
-		if err != nil {
-			return nil, err
-		}
-		sum, err := sha256Of(b.path)
-		if err != nil {
-			return nil, err
-		}
-		dir := "io/github/gregorkafka/" + b.target.os() + "_" + b.target.arch() + "/"
-		files = append(files,
-			generatedFile(dir+"binary.properties", fmt.Appendf(nil, "name=%s\nsize=%d\nsha256=%s\n", b.target.executable(), info.Size(), sum)),
-			file{name: dir + b.target.executable(), mode: 0o755, from: b.path})
+	sum, err := sha256Of(b.path)
+	if err != nil {
+		return file{}, err
 	}
-	return append(files, r.classes...), nil
+	text := fmt.Appendf(nil, "name=%s\nsize=%d\nsha256=%s\n%s", b.target.executable(), info.Size(), sum, location)
+	return generatedFile(jarDirectory(b.target)+"binary.properties", text), nil
 }

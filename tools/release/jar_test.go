@@ -91,7 +91,7 @@ func TestJarsWithoutJava(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		warning, err := o.skipJarsWithoutJava(t.Context())
+		warning, err := o.skipJarsWithoutTools(t.Context())
 		if err != nil || !strings.Contains(warning, cause) || slices.Contains(o.kinds, kindJar) || len(o.kinds) != len(allKinds())-2 {
 			t.Errorf("got %v, %q and %v, want all other kinds and a warning with %q", o.kinds, warning, err, cause)
 		}
@@ -102,4 +102,18 @@ func TestJarsWithoutJava(t *testing.T) {
 	fakeJava(t, "true", "true")
 	t.Setenv("PATH", t.TempDir())
 	f(`"mvn"`)
+}
+
+func TestMavenBundleWithoutXZ(t *testing.T) {
+	fakeJava(t, "true", "true")
+	t.Setenv("PATH", filepath.Join(os.Getenv("JAVA_HOME"), "bin"))
+	o := options{kinds: []kind{kindJar, kindMaven}}
+	_, err := o.skipJarsWithoutTools(t.Context())
+	wantError(t, err, "XZ Utils")
+
+	o.defaultKinds = true
+	warning, err := o.skipJarsWithoutTools(t.Context())
+	if err != nil || !strings.Contains(warning, "XZ Utils") || !slices.Equal(o.kinds, []kind{kindJar}) {
+		t.Errorf("got %v, %q and %v, want the jars for one platform and a warning", o.kinds, warning, err)
+	}
 }

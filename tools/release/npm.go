@@ -36,7 +36,12 @@ func (r *release) writeNPM(tarball string, b binary) error {
 		return err
 	}
 	files = append(files, r.npmBinary(b)...)
-	return createFile(tarball, func(w io.Writer) error { return writeTarGz(w, files, r.source.time) })
+	return r.writeNPMTarball(tarball, files)
+}
+
+// writeNPMTarball writes no entries for directories, like npm pack, because npm's registry rejects them.
+func (r *release) writeNPMTarball(tarball string, files []file) error {
+	return createFile(tarball, func(w io.Writer) error { return writeTarGzEntries(w, nil, files, r.source.time) })
 }
 
 func (r *release) npmBinary(b binary) []file {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"encoding/json"
-	"io"
 	"strings"
 )
 
@@ -45,7 +44,7 @@ func (r *release) writeNPMMain(tarball string) error {
 		return err
 	}
 	files = append(files, r.sourceFile(npmRoot+"README.md", npmSource+"README.md"))
-	return createFile(tarball, func(w io.Writer) error { return writeTarGz(w, files, r.source.time) })
+	return r.writeNPMTarball(tarball, files)
 }
 
 func (r *release) writeNPMPlatform(tarball string, b binary) error {
@@ -63,5 +62,5 @@ func (r *release) writeNPMPlatform(tarball string, b binary) error {
 		return err
 	}
 	files := append(r.npmBinary(b), generatedFile(npmRoot+"package.json", manifest), r.sourceFile(npmRoot+"LICENSE", "LICENSE"))
-	return createFile(tarball, func(w io.Writer) error { return writeTarGz(w, files, r.source.time) })
+	return r.writeNPMTarball(tarball, files)
 }

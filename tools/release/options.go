@@ -75,6 +75,8 @@ type options struct {
 	targets    []target // each has at least one of the kinds
 	kinds      []kind   // each exists for at least one of the targets
 	prebuilt   map[target]binary
+	published  string // the list of earlier releases' files; empty: the registries' limits do not apply
+	limits     limits
 
 	defaultKinds bool // -only is not given
 }
@@ -105,6 +107,9 @@ func parseOptions(args []string, help io.Writer) (o options, err error) {
 	flags.StringVar(&o.out, "out", defaultOutput, "replace the artifacts in this `directory`")
 	flags.Var(&o.mirrors, image.MirrorsFlag, image.MirrorsUsage)
 	flags.StringVar(&o.imageCache, "image-cache", "", "keep the image's Debian packages in this `directory` (default: in the user's cache)")
+	flags.StringVar(&o.published, "published", "", "fail unless the public registries have room for this release after the files that this `list` names")
+	flags.Int64Var(&o.limits.centralMB, "central-mb", freeCentralMB, "with -published, Maven Central's limit in `MB` a month")
+	flags.Int64Var(&o.limits.pypiGiB, "pypi-gib", freePyPIGiB, "with -published, PyPI's limit for the project in `GiB`")
 	flags.StringVar(&o.root, "root", "", "build the clone in this `directory` (default: the clone that contains the current directory)")
 	if err := flags.Parse(args); err != nil {
 		if errors.Is(err, flag.ErrHelp) {
@@ -123,6 +128,9 @@ func parseOptions(args []string, help io.Writer) (o options, err error) {
 	o.out = o.resolve(o.out)
 	if o.imageCache != "" {
 		o.imageCache = o.resolve(o.imageCache)
+	}
+	if o.published != "" {
+		o.published = o.resolve(o.published)
 	}
 	if err := o.readPrebuilt(binaries); err != nil {
 		return o, err

@@ -4,13 +4,18 @@ import (
 	"archive/zip"
 	"bytes"
 	"crypto/sha1"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"io"
 	"io/fs"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/ulikunitz/xz"
 )
 
 func allPlatforms() *release {
@@ -47,6 +52,11 @@ func TestNPMRegistryPackages(t *testing.T) {
 		}
 		if m.Name != "@gregor-kafka/"+m.OS[0]+"-"+m.CPU[0] || main.OptionalDependencies[m.Name] != m.Version {
 			t.Errorf("%s: the main package would not find %+v", b.target, m)
+		}
+		for name := range files {
+			if strings.HasSuffix(name, "/") {
+				t.Errorf("%s: the tarball has an entry for the directory %s", b.target, name)
+			}
 		}
 		if files["package/bin/"+b.target.executable()] == nil || !isArtifact(r.npmFileName(m.Name)) {
 			t.Errorf("%s: the binary is missing, or the next release would not replace the package", b.target)
@@ -91,8 +101,23 @@ func TestSdistHasTheSourceWithoutTests(t *testing.T) {
 }
 
 func TestMavenBundle(t *testing.T) {
+	if err := findXZ(); err != nil {
+		t.Skip(err)
+	}
+	// Random bytes do not compress, so the jar is small only if an architecture's shared code is stored once.
+	const codeBytes = 200_000
+	r := allPlatforms()
+	executables := map[target][]byte{}
+	for i, b := range r.binaries {
+		code := make([]byte, codeBytes)
+		rand.NewChaCha8(sha256.Sum256([]byte(b.target.arch()))).Read(code)
+		executables[b.target] = append([]byte(b.target), code...)
+		r.binaries[i].path = filepath.Join(t.TempDir(), "gregor")
+		write(t, r.binaries[i].path, string(executables[b.target]))
+	}
+	t.Setenv("XZ_OPT", "--format=lzma") // the user's options must have no effect
 	path := filepath.Join(t.TempDir(), "bundle.zip")
-	if err := allPlatforms().writeMavenBundle(path); err != nil {
+	if err := r.writeMavenBundle(t.Context(), path); err != nil {
 		t.Fatal(err)
 	}
 	bundle, err := zip.OpenReader(path)
@@ -112,7 +137,8 @@ func TestMavenBundle(t *testing.T) {
 			t.Errorf("%s: got the checksum %s, want %s", suffix, got, want)
 		}
 	}
-	for _, required := range []string{"<version>1.0.0-rc.1</version>", "<name>", "<description>", "<url>", "<license>", "<developer>", "<scm>"} {
+	for _, required := range []string{"<version>1.0.0-rc.1</version>", "<name>", "<description>", "<url>", "<license>", "<developer>", "<scm>",
+		"<artifactId>xz</artifactId>", "<optional>false</optional>"} {
 		if !strings.Contains(string(read(".pom")), required) {
 			t.Errorf("the pom lacks %s", required)
 		}
@@ -124,5 +150,25 @@ func TestMavenBundle(t *testing.T) {
 	}
 	if found, _ := fs.Glob(jar, "io/github/gregorkafka/*/binary.properties"); len(found) != len(allTargets()) {
 		t.Errorf("the jar has the binaries %v, want one for each platform", found)
+	}
+	if len(data) >= 3*codeBytes {
+		t.Errorf("the jar has %d bytes, want about %d for each of two architectures", len(data), codeBytes)
+	}
+	for target, want := range executables {
+		var name, sum, archive string
+		var size, offset int
+		properties, _ := fs.ReadFile(jar, jarDirectory(target)+"binary.properties")
+		_, err := fmt.Sscanf(string(properties), "name=%s\nsize=%d\nsha256=%s\narchive=%s\noffset=%d\n", &name, &size, &sum, &archive, &offset)
+		if err != nil || name != target.executable() || sum != fmt.Sprintf("%x", sha256.Sum256(want)) {
+			t.Fatalf("%s has the properties %q: %v", target, properties, err)
+		}
+		compressed, _ := fs.ReadFile(jar, jarPackage+archive)
+		stream, err := xz.NewReader(bytes.NewReader(compressed))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if contents, err := io.ReadAll(stream); err != nil || !bytes.Equal(contents[offset:offset+size], want) {
+			t.Errorf("%s does not have the binary of %s at %d: %v", archive, target, offset, err)
+		}
 	}
 }

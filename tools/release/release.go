@@ -31,7 +31,7 @@ func run(ctx context.Context, o options, log io.Writer) error {
 		return err
 	}
 	defer out.close()
-	warning, err := o.skipJarsWithoutJava(ctx)
+	warning, err := o.skipJarsWithoutTools(ctx)
 	if err != nil {
 		return err
 	}
@@ -51,6 +51,9 @@ func run(ctx context.Context, o options, log io.Writer) error {
 	}
 	fmt.Fprintln(log, "packaging:", join(o.kinds))
 	if err := r.writeArtifacts(ctx, out.staging()); err != nil {
+		return err
+	}
+	if err := r.checkLimits(out.staging(), log); err != nil {
 		return err
 	}
 	names, err := out.commit()
@@ -140,7 +143,7 @@ func (r *release) writeArtifacts(ctx context.Context, dir string) error {
 	for _, b := range r.binaries {
 		platform := "_" + b.target.os() + "_" + b.target.arch()
 		add(kindArchive, platform+archiveSuffix(b.target), func(path string) error { return r.writeArchive(path, b) })
-		addNamed(kindWheel, r.wheelName(b.target), func(path string) error { return r.writeWheel(path, b) })
+		addNamed(kindWheel, r.wheelName(b), func(path string) error { return r.writeWheel(path, b) })
 		add(kindNPM, platform+npmSuffix, func(path string) error { return r.writeNPM(path, b) })
 		addNamed(kindNPMRegistry, r.npmFileName(npmPlatformPackage(b.target)), func(path string) error { return r.writeNPMPlatform(path, b) })
 		add(kindJar, platform+jarSuffix, func(path string) error { return r.writeJar(path, b) })
@@ -155,7 +158,7 @@ func (r *release) writeArtifacts(ctx context.Context, dir string) error {
 	}
 	addNamed(kindSdist, r.wheelPrefix()+".tar.gz", r.writeSdist)
 	addNamed(kindNPMRegistry, r.npmFileName(npmRegistryName), r.writeNPMMain)
-	add(kindMaven, mavenSuffix, r.writeMavenBundle)
+	add(kindMaven, mavenSuffix, func(path string) error { return r.writeMavenBundle(groupCtx, path) })
 	add(kindSBOM, sbomSuffix, r.writeSBOM)
 	add(kindChart, chartSuffix, r.writeChart)
 	add(kindMonitoring, alertsSuffix, r.copier("deploy/monitoring/alerts.yaml"))

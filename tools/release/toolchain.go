@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"debug/buildinfo"
+	"debug/macho"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -66,6 +67,7 @@ type binary struct {
 	path   string
 	target target
 	info   *buildinfo.BuildInfo
+	macOS  int // the oldest major version that runs it; 0 for other systems
 }
 
 func readBinary(path string) (binary, error) {
@@ -77,7 +79,7 @@ func readBinary(path string) (binary, error) {
 	for _, s := range info.Settings {
 		settings[s.Key] = s.Value
 	}
-	b := binary{path, target(settings["GOOS"] + "/" + settings["GOARCH"]), info}
+	b := binary{path: path, target: target(settings["GOOS"] + "/" + settings["GOARCH"]), info: info}
 	switch {
 	case info.Path != modulePath+"/cmd/gregor":
 		return binary{}, fmt.Errorf("%s is not gregor, but %s", path, info.Path)
@@ -86,7 +88,33 @@ func readBinary(path string) (binary, error) {
 	case settings["CGO_ENABLED"] != "0":
 		return binary{}, fmt.Errorf("%s is not static; build it with CGO_ENABLED=0", path)
 	}
-	return b, nil
+	if b.target.os() == "darwin" {
+		b.macOS, err = oldestMacOS(path)
+	}
+	return b, err
+}
+
+// oldestMacOS returns the major version of macOS that the linker has recorded as an executable's minimum.
+func oldestMacOS(path string) (int, error) {
+	const buildVersion = 0x32 // LC_BUILD_VERSION, whose 32-bit fields are the command, its size, the platform and the minimum
+	executable, err := macho.Open(path)
+	if err != nil {
+		return 0, err
+	}
+	defer executable.Close()
+	for _, load := range executable.Loads {
+		command := load.Raw()
+		if len(command) < 16 || executable.ByteOrder.Uint32(command) != buildVersion {
+			continue
+		}
+		minimum := executable.ByteOrder.Uint32(command[12:])
+		major, minorAndPatch := minimum>>16, minimum&0xffff
+		if minorAndPatch != 0 {
+			return 0, fmt.Errorf("%s needs an update of macOS %d, which a wheel's tag cannot express; link it for a major version", path, major)
+		}
+		return int(major), nil
+	}
+	return 0, fmt.Errorf("%s does not name the version of macOS that it needs", path)
 }
 
 // run returns the standard output of the binary, which must be for this machine.

@@ -14,6 +14,7 @@ import (
 
 const (
 	wheelSuffix  = ".whl"
+	pythonPrefix = "gregor_kafka-" // of the wheels and the sdist
 	pythonSource = "packages/python"
 	pythonModule = pythonSource + "/gregor"
 )
@@ -24,24 +25,24 @@ func (r *release) pythonMetadata() (string, error) {
 	return strings.ReplaceAll(string(text), "@VERSION@", r.source.version.forPython()), err
 }
 
-// wheelPlatforms returns the sorted platform tags of a target. The Linux binary is static, so it runs with any C library.
-// The version of macOS is the oldest that Go supports.
-func wheelPlatforms(t target) []string {
+// wheelPlatforms returns the sorted platform tags of a binary. The Linux binary is static, so it runs with any C library.
+func wheelPlatforms(b binary) []string {
+	macOS := fmt.Sprintf("macosx_%d_0", b.macOS)
 	return map[target][]string{
 		"linux/amd64":   {"manylinux2014_x86_64", "manylinux_2_17_x86_64", "musllinux_1_1_x86_64"},
 		"linux/arm64":   {"manylinux2014_aarch64", "manylinux_2_17_aarch64", "musllinux_1_1_aarch64"},
-		"darwin/amd64":  {"macosx_12_0_x86_64"},
-		"darwin/arm64":  {"macosx_12_0_arm64"},
+		"darwin/amd64":  {macOS + "_x86_64"},
+		"darwin/arm64":  {macOS + "_arm64"},
 		"windows/amd64": {"win_amd64"},
 		"windows/arm64": {"win_arm64"},
-	}[t]
+	}[b.target]
 }
 
-func (r *release) wheelPrefix() string { return "gregor_kafka-" + r.source.version.forPython() }
+func (r *release) wheelPrefix() string { return pythonPrefix + r.source.version.forPython() }
 
 // wheelName returns the file name, from which installers read the version and the platforms.
-func (r *release) wheelName(t target) string {
-	return r.wheelPrefix() + "-py3-none-" + strings.Join(wheelPlatforms(t), ".") + wheelSuffix
+func (r *release) wheelName(b binary) string {
+	return r.wheelPrefix() + "-py3-none-" + strings.Join(wheelPlatforms(b), ".") + wheelSuffix
 }
 
 // writeWheel writes the Python package. The binary is one of its scripts, so the gregor command starts no interpreter.
@@ -57,7 +58,7 @@ func (r *release) writeWheel(wheel string, b binary) error {
 		}
 	}
 	format := []byte("Wheel-Version: 1.0\nGenerator: gregor-release\nRoot-Is-Purelib: false\n")
-	for _, platform := range wheelPlatforms(b.target) {
+	for _, platform := range wheelPlatforms(b) {
 		format = fmt.Appendf(format, "Tag: py3-none-%s\n", platform)
 	}
 	metadata, err := r.pythonMetadata()

@@ -6,6 +6,8 @@ import (
 	"encoding/base64"
 	"fmt"
 	"io/fs"
+	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -37,7 +39,7 @@ func TestWheel(t *testing.T) {
 	r := &release{source: source{dir: "../..", version: "v1.0.0-rc.1", time: someTime()}}
 	seen := map[string]bool{}
 	for _, target := range allTargets() {
-		name := r.wheelName(target)
+		name := r.wheelName(fakeBinary(target))
 		if seen[name] || !isArtifact(name) {
 			t.Errorf("%s: %s is not unique, or the next release would not replace it", target, name)
 		}
@@ -71,9 +73,51 @@ func TestWheel(t *testing.T) {
 			sum := sha256.Sum256(data)
 			wantText(prefix+".dist-info/RECORD", fmt.Sprintf("%s,sha256=%s,%d\n", f.Name, base64.RawURLEncoding.EncodeToString(sum[:]), len(data)))
 		}
+		for _, f := range wheel.File {
+			if f.Flags&zipDataDescriptor != 0 {
+				t.Errorf("%s: %s has a data descriptor, which PyPI rejects", target, f.Name)
+			}
+		}
 		if info, err := fs.Stat(wheel, prefix+".data/scripts/"+target.executable()); err != nil || info.Mode() != 0o755 {
 			t.Errorf("%s: the binary is %v: %v", target, info, err)
 		}
+	}
+}
+
+// The release tool and the backend for a git URL each tag a wheel.
+func TestWheelNamesTheMacOSOfItsBinary(t *testing.T) {
+	root := newClone(t)
+	write(t, filepath.Join(root, "cmd/gregor/main.go"), "package main\nfunc main() {}\n")
+	linkFor := func(macOS string) string {
+		path := filepath.Join(t.TempDir(), "gregor")
+		link := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-macos="+macOS, "-o", path, "./cmd/gregor")
+		link.Dir, link.Env = root, append(os.Environ(), "GOOS=darwin", "GOARCH=arm64", "CGO_ENABLED=0")
+		if _, err := outputOf(link); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	_, err := readBinary(linkFor("14.2.0"))
+	wantError(t, err, "needs an update of macOS 14")
+
+	b, err := readBinary(linkFor("15.0.0"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := allPlatforms().wheelName(b); !strings.HasSuffix(got, "-macosx_15_0_arm64.whl") {
+		t.Errorf("the release tool names the wheel %s, want macOS 15", got)
+	}
+
+	if _, err := exec.LookPath("python3"); err != nil {
+		t.Skip(err)
+	}
+	const script = `import sys, gregor_backend
+sys.platform = "darwin"
+print(gregor_backend._platform_tag(open(sys.argv[1], "rb").read()))`
+	backend := exec.Command("python3", "-B", "-c", script, b.path)
+	backend.Dir = filepath.Join(root, pythonSource, "backend")
+	if got, err := outputOf(backend); err != nil || !strings.HasPrefix(got, "macosx_15_0_") {
+		t.Errorf("the backend chooses the tag %q, want macOS 15: %v", got, err)
 	}
 }
 

@@ -9,9 +9,9 @@ runs:
       run: |
         git config --global --add safe.directory "$GITHUB_WORKSPACE"
         apt-get update -qq
-        apt-get install -y -qq --no-install-recommends bzip2 iproute2
+        apt-get install -y -qq --no-install-recommends bzip2 iproute2 jq xz-utils
     - name: Install micromamba, with which the suites get helm and actionlint
-      uses: mamba-org/setup-micromamba@v2
+      uses: mamba-org/setup-micromamba@v3
       with:
         init-shell: none
     - name: Install Java, Maven, Node.js and Python, which are too old in Debian

@@ -10,6 +10,7 @@ import hashlib
 import os
 import platform
 import shutil
+import struct
 import subprocess
 import sys
 import sysconfig
@@ -20,6 +21,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[3]
 PACKAGE = ROOT / "packages" / "python"
 ENTRY_POINTS = "[pytest11]\ngregor = gregor.pytest_plugin\n"
+LC_BUILD_VERSION = 0x32
 
 
 class UnsupportedOperation(Exception):
@@ -41,13 +43,14 @@ def prepare_metadata_for_build_wheel(metadata_directory: str, config_settings: o
 
 
 def build_wheel(wheel_directory: str, config_settings: object = None, metadata_directory: str | None = None) -> str:
-    version, tag = _version(), f"py3-none-{_platform_tag()}"
+    version = _version()
     prefix = f"gregor_kafka-{version}"
     executable = "gregor.exe" if sys.platform == "win32" else "gregor"
     script, info = f"{prefix}.data/scripts/{executable}", f"{prefix}.dist-info"
 
     files = {f"gregor/{p.name}": p.read_bytes() for p in sorted((PACKAGE / "gregor").iterdir()) if p.is_file()}
     files[script] = _compile(executable)
+    tag = f"py3-none-{_platform_tag(files[script])}"
     files[f"{info}/licenses/LICENSE"] = (ROOT / "LICENSE").read_bytes()
     files[f"{info}/METADATA"] = _metadata(version)
     files[f"{info}/entry_points.txt"] = ENTRY_POINTS.encode()
@@ -110,10 +113,22 @@ def _metadata(version: str) -> bytes:
     return (PACKAGE / "METADATA.in").read_text(encoding="utf-8").replace("@VERSION@", version).encode()
 
 
-def _platform_tag() -> str:
-    if sys.platform == "darwin":  # Python's own name can have a minor version that no installer accepts
-        return "macosx_11_0_arm64" if platform.machine() == "arm64" else "macosx_10_9_x86_64"
+def _platform_tag(binary: bytes) -> str:
+    if sys.platform == "darwin":  # Python's own name has the version of macOS that Python needs
+        return f"macosx_{_oldest_macos(binary)}_0_{platform.machine()}"
     return sysconfig.get_platform().replace("-", "_").replace(".", "_")
+
+
+def _oldest_macos(binary: bytes) -> int:
+    """Return the major version of macOS that the linker has recorded as a 64-bit executable's minimum."""
+    (commands,) = struct.unpack_from("<I", binary, 16)
+    offset = 32  # the size of the Mach-O header
+    for _ in range(commands):
+        command, size, _platform, minimum = struct.unpack_from("<4I", binary, offset)
+        if command == LC_BUILD_VERSION:
+            return int(minimum >> 16)
+        offset += size
+    sys.exit("the compiled gregor does not name the version of macOS that it needs.")
 
 
 def _digest(data: bytes) -> str:
