@@ -19,10 +19,25 @@ debian_programs() (
   mv unpacked "$KUBERNETES_TOOLS/debian" && rm -r "$PWD"
 )
 
+# statefulset_controller VERSION builds the StatefulSet controller of that release of Kubernetes, because few releases are packaged.
+statefulset_controller() (
+  local binary=$KUBERNETES_TOOLS/statefulset-controller-$1 main=$PWD/chart/testdata/statefulset_controller.go file
+  [ ! -x "$binary" ] || exit 0
+  export CGO_ENABLED=0 GOWORK=off
+  cd "$(mktemp -d "$WORK/controller.XXXXXX")" && cp "$main" . && go mod init controller &&
+    file=$(go list -m -f '{{.GoMod}}' "k8s.io/kubernetes@v$1") || exit 1
+  # Kubernetes takes its libraries from its own tree. They are published as modules with the major version 0.
+  sed -n "s|^\s*\(k8s.io/[a-z-]*\) => ./staging/.*|replace \1 => \1 v0.${1#1.}|p" "$file" >>go.mod &&
+    go mod edit -require "k8s.io/kubernetes@v$1" &&
+    go build -mod=mod -buildvcs=false -gcflags 'all=-N -l -dwarf=false' -ldflags '-s -w' -o "$binary" . && rm -r "$PWD"
+)
+
 chart_tools() {
   mkdir -p "$KUBERNETES_TOOLS" && need ip:iproute2 nft:nftables openssl && debian_programs &&
     conda_environment kubernetes kubernetes-{server,client}=1.34.3 kubernetes-helm=4.2.0 etcd coredns || return 1
-  [ -z "${LONG:-}" ] || conda_environment kubernetes-1.31 kubernetes-server=1.31.4 || return 1
+  # chart/main.go says why it needs these versions.
+  statefulset_controller 1.38.0 || return 1
+  [ -z "${LONG:-}" ] || { statefulset_controller 1.35.0 && statefulset_controller 1.27.16; } || return 1
   # This package has Kubernetes' JSON schemas.
   [ -d "$WORK/kubernetes-validate" ] || { { python3 -m pip -V || install_package python3-pip; } &&
     python3 -m pip install -q --no-compile --target "$WORK/kubernetes-validate" kubernetes-validate==1.37.0; } || return 1
@@ -44,5 +59,5 @@ chart_images() {
 
 check "Kubernetes, helm and the other tools are installed" chart_tools
 check "the images are built" chart_images
-LIMIT=5400 GREGOR=$GREGOR PYTHONPATH=$WORK/kubernetes-validate counted "$WORK/chart" -checkout .. -tools "$KUBERNETES_TOOLS" \
+LIMIT=6600 GREGOR=$GREGOR PYTHONPATH=$WORK/kubernetes-validate counted "$WORK/chart" -checkout .. -tools "$KUBERNETES_TOOLS" \
   -archive "$WORK/image.tar" -releases "$WORK/releases" -kubeconfig "${CHART_KUBECONFIG:-}" -image "${CHART_IMAGE:-}" -run "${CHECKS:-}"

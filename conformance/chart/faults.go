@@ -13,13 +13,19 @@ import (
 
 // This file has the scenarios with mistakes and failures.
 
+// No node starts with wrongRetention, and each logs wrongRetentionError.
+const (
+	wrongRetention      = `--set 'config.log\.retention\.hours=7d'`
+	wrongRetentionError = "log.retention.hours=7d: want a whole number"
+)
+
 func badUpgrade(c *cluster) {
-	const wrong, other = `--set 'config.log\.retention\.hours=7d'`, `--set 'config.log\.retention\.hours=1'`
+	const other = `--set 'config.log\.retention\.hours=1'`
 	c.install(chartPath, "")
 	c.settle(3)
 	v := c.startVerifier()
 	before, revision := c.identities("gregor-0 gregor-1"), c.sh("kubectl get statefulset gregor -o jsonpath={.metadata.generation}")
-	contains(c.fails(upgradeCommand(wrong)), "node 0 would not start", "log.retention.hours")
+	contains(c.fails(upgradeCommand(wrongRetention)), "node 0 would not start", "log.retention.hours")
 	contains(c.fails("helm rollback gregor 2"), "node 0 would not start")
 	c.sh("helm rollback gregor 1")
 	contains(c.fails(upgradeCommand(other+" --set persistence.size=1Ti")), "Enlarge the volumes")
@@ -28,21 +34,69 @@ func badUpgrade(c *cluster) {
 	contains(c.fails(upgradeCommand(other+" --set persistence.storageClass=other")), "Forbidden")
 	require(c.sh("kubectl get statefulset gregor -o jsonpath={.metadata.generation}") == revision, "a failed upgrade has changed the StatefulSet")
 
-	c.upgrade(wrong + " --no-hooks")
-	c.await("kubectl logs gregor-2", "log.retention.hours=7d: want a whole number")
+	c.upgrade(wrongRetention + " --no-hooks")
+	c.await("kubectl logs gregor-2", wrongRetentionError)
 	v.do(progressCommand)
 	require(c.identities("gregor-0 gregor-1") == before, "the bad upgrade has reached a second pod")
 
-	// A pod that is deleted now waits for the failed one. Once it has restarted, it still has the old revision.
+	// A drain cannot evict a pod now, and a pod that is deleted waits for the failed one.
+	c.write("eviction.json", `{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "gregor-0"}}`)
+	contains(c.fails("kubectl create -f eviction.json --raw /api/v1/namespaces/"+c.namespace+"/pods/gregor-0/eviction"), "disruption budget")
 	c.sh("kubectl delete pod gregor-0 --wait=false")
 	c.await("kubectl logs gregor-0", "delaying the shutdown")
 	v.do(progressCommand)
+
+	// If the pod stops anyway, it gets the bad revision, as the manual warns. The rollback must work without a quorum.
 	c.sh("kubectl exec gregor-0 -- touch /run/gregor/stop-now")
-	c.await("kubectl get pod gregor-0 -o jsonpath='deleted={.metadata.deletionTimestamp} ready={.status.containerStatuses[0].ready}'", "deleted= ready=true")
-	c.awaitGregor("configs get broker:0 log.retention.hours", " 168 ")
+	c.await("kubectl logs gregor-0", wrongRetentionError)
+	c.follow("Undo a bad upgrade")
+	c.settle(3)
+	v.do(finishCommand)
+}
+
+// upgradeInStages recreates both old pods while a bad upgrade has stopped at pod 2, and then follows the manual with a good one.
+func upgradeInStages(c *cluster) {
+	c.install(chartPath, "")
+	c.settle(3)
+	v := c.startVerifier()
+	c.upgrade(wrongRetention + " --set updatePartition=2 --no-hooks")
+	c.await("kubectl logs gregor-2", wrongRetentionError)
+	for id := range 2 {
+		pod := fmt.Sprint("gregor-", id)
+		c.sh("kubectl exec %[1]s -- touch /run/gregor/stop-now; kubectl delete pod %[1]s", pod)
+		c.await("kubectl get pod "+pod+" -o jsonpath='deleted={.metadata.deletionTimestamp} ready={.status.containerStatuses[0].ready}'", "deleted= ready=true")
+		c.awaitGregor(fmt.Sprintf("configs get broker:%d log.retention.hours", id), " 168 ")
+		v.do(progressCommand)
+	}
+	before := c.identities("gregor-0 gregor-1")
+	c.follow("Undo a bad upgrade")
+	c.settle(3)
+	require(c.identities("gregor-0 gregor-1") == before, "the rollback has restarted a pod that the upgrade had not reached")
+
+	c.follow("Upgrade in stages")
+	c.settle(3)
+	c.awaitGregor("configs get broker:0 num.partitions", " 6 ")
+	v.do(finishCommand)
+}
+
+// unreadyDuringUpdate has two good updates that find pod 0 unready before its turn: briefly, and then until it is replaced.
+func unreadyDuringUpdate(c *cluster) {
+	c.install(chartPath, "")
+	c.settle(3)
+	v := c.startVerifier()
+	c.upgrade(`--set 'config.num\.partitions=4'`)
+	c.await("kubectl get pod gregor-2 -o jsonpath={.metadata.annotations}", "num.partitions=4")
+	c.sh("kubectl exec gregor-0 -- bash -c '(sleep 1; kill 1) &>/dev/null &'") // the delay lets kubectl end before the container
+	c.awaitGregor("configs get broker:0 num.partitions", " 4 ")
+	c.settle(3)
 	v.do(progressCommand)
 
-	c.sh("helm rollback gregor 1")
+	c.sh("kubectl set image pod/gregor-0 gregor=localhost/missing; kubectl wait --for=condition=Ready=false --timeout=%v pod/gregor-0", patience)
+	c.upgrade(`--set 'config.num\.partitions=5'`)
+	if replacesUnreadyPods := c.controller == newestController; !replacesUnreadyPods {
+		c.follow("Undo a bad upgrade", 1)
+	}
+	c.awaitGregor("configs get broker:0 num.partitions", " 5 ")
 	c.settle(3)
 	v.do(finishCommand)
 }

@@ -56,6 +56,9 @@ type manifest struct {
 	Metadata metadata
 	Spec     struct {
 		Template podTemplate
+		Strategy struct {
+			RollingUpdate struct{ Partition *int } `yaml:"rollingUpdate"`
+		} `yaml:"updateStrategy"`
 		Selector map[string]any
 		Ports    []struct {
 			TargetPort string `yaml:"targetPort"`

@@ -26,7 +26,7 @@ func (o options) program(name string) string { return filepath.Join(o.tools, "ku
 // A kubernetes is the Kubernetes cluster of -kubeconfig, or else one that is started when a check first needs it.
 type kubernetes struct {
 	options
-	controllerManager string // relative to the tools; "" for the one of the API server's version
+	controller string // the version of the StatefulSet controller; "" for the cluster's own
 
 	starting sync.Once
 	err      error
@@ -34,6 +34,14 @@ type kubernetes struct {
 	input    io.Closer // ends node.sh
 	pid      string    // of a process in the node's namespaces
 	state    string    // the node's directory
+}
+
+// suffix tells the names of checks on different clusters apart.
+func (k *kubernetes) suffix() string {
+	if k.controller == "" {
+		return ""
+	}
+	return ", with the StatefulSet controller of " + k.controller
 }
 
 // in returns a check that runs a scenario in a namespace of its own.
@@ -61,7 +69,7 @@ func (k *kubernetes) start() (err error) {
 		}
 		node.Args = append(node.Args, images...)
 	}
-	node.Env, node.Stderr = append(os.Environ(), "TOOLS="+k.tools, "CONTROLLER_MANAGER="+k.controllerManager), os.Stderr
+	node.Env, node.Stderr = append(os.Environ(), "TOOLS="+k.tools, "STATEFULSET_CONTROLLER="+k.controller), os.Stderr
 	input, inputErr := node.StdinPipe()
 	output, outputErr := node.StdoutPipe()
 	if err := errors.Join(inputErr, outputErr); err != nil {

@@ -26,6 +26,16 @@ const (
 	checksAtOnce = 5
 )
 
+// The versions of the StatefulSet controller that chart.sh builds. Each treats unready pods differently from the next.
+const (
+	oldestController   = "1.27.16" // the oldest that Chart.yaml allows; it ignores minReadySeconds
+	stallingController = "1.35.0"  // updates no pod while one is unready
+	newestController   = "1.38.0"  // replaces unready pods first
+)
+
+// clusters have the same version of Kubernetes, except for the StatefulSet controller.
+type clusters struct{ current, oldest, stalling, newest *kubernetes }
+
 type check struct {
 	name string
 	run  func()
@@ -51,8 +61,13 @@ func main() {
 		os.Exit(2)
 	}
 	o.long = os.Getenv("LONG") != ""
-	current, older := &kubernetes{options: o}, &kubernetes{options: o, controllerManager: "kubernetes-1.31/bin/kube-controller-manager"}
-	checks := slices.DeleteFunc(allChecks(o, current, older), func(c check) bool { return !selected.MatchString(c.name) })
+	on := clusters{
+		current:  &kubernetes{options: o},
+		oldest:   &kubernetes{options: o, controller: oldestController},
+		stalling: &kubernetes{options: o, controller: stallingController},
+		newest:   &kubernetes{options: o, controller: newestController},
+	}
+	checks := slices.DeleteFunc(allChecks(o, on), func(c check) bool { return !selected.MatchString(c.name) })
 	passed, slots := make([]bool, len(checks)), make(chan struct{}, checksAtOnce)
 	var running sync.WaitGroup
 	for i, c := range checks {
@@ -63,19 +78,20 @@ func main() {
 		})
 	}
 	running.Wait()
-	current.stop()
-	older.stop()
+	for _, k := range []*kubernetes{on.current, on.oldest, on.stalling, on.newest} {
+		k.stop()
+	}
 	if slices.Contains(passed, false) {
 		os.Exit(1)
 	}
 }
 
 // allChecks lists the longer checks first.
-func allChecks(o options, current, older *kubernetes) []check {
-	chart := chart{o.checkout, o.program("helm")}
+func allChecks(o options, on clusters) []check {
+	chart, current := chart{o.checkout, o.program("helm")}, on.current
+	ownsNode := o.kubeconfig == ""
 	checks := []check{
 		{"four pods with TLS and SCRAM apply a file and survive a rolling update", current.in("rolling", rollingUpdate)},
-		{"a bad upgrade is rejected or stops at one pod, and a rollback recovers", current.in("bad-upgrade", badUpgrade)},
 		{"one pod serves an external listener, with the configs as they were written", current.in("single", singleNode)},
 		{"helm lint passes, and the manifests match the schemas of Kubernetes", chart.checkManifests},
 		{"misspelled and contradictory values are rejected", chart.checkRejections},
@@ -83,6 +99,11 @@ func allChecks(o options, current, older *kubernetes) []check {
 		{"an external listener without authentication is rejected unless a value allows it", chart.checkExternal},
 		{"the nodes and the ServiceMonitor of a secured cluster get one token", chart.checkToken},
 		{"the cluster ID is stable, and pods restart only when their configuration changes", chart.checkUpgrades},
+		{"the StatefulSet always has a partition", chart.checkPartition},
+	}
+	checks = slices.Insert(checks, 0, updateChecks(current)...)
+	if ownsNode {
+		checks = slices.Insert(checks, 0, updateChecks(on.newest)...)
 	}
 	if !o.long {
 		return checks
@@ -103,14 +124,26 @@ func allChecks(o options, current, older *kubernetes) []check {
 		check{"scheduled backups are pruned, and a loss fails the Job and keeps its last copy", current.in("backups", scheduledBackups)},
 		check{"the manual's procedure restores a deleted installation, and only once", current.in("restore", restoreBackup)},
 		check{"a pod reports an unusable Secret or rack label", current.in("bad-inputs", badInputs)})
-	if o.kubeconfig != "" { // the other checks need a further image, or control of the node
+	if !ownsNode { // the other checks need a further image, or control of the node
 		return checks
 	}
+	checks = slices.Concat(updateChecks(on.oldest), updateChecks(on.stalling), checks)
+	previous := func(c *cluster) { upgradeFrom(c, "0.6") }
 	return slices.Insert(checks, 0,
-		check{"the chart and image of the previous release are upgraded in place", current.in("previous", func(c *cluster) { upgradeFrom(c, "0.6") })},
+		check{"the chart and image of the previous release are upgraded in place", current.in("previous", previous)},
+		check{"the previous release is upgraded in place" + on.newest.suffix(), on.newest.in("previous", previous)},
 		check{"a deleted pod whose node is slow still waits for a failed pod", current.in("slow-node", slowNodeWaits)},
-		check{"five pods survive a rolling update by controller manager 1.31", older.in("five-1-31", fivePods)},
+		check{"five pods survive a rolling update" + on.oldest.suffix(), on.oldest.in("five", fivePods)},
 		check{"clients read while all disks are full, and the manual's procedure enlarges them", current.in("full", fullDisks)})
+}
+
+// updateChecks lists the checks whose course depends on the version of the StatefulSet controller.
+func updateChecks(k *kubernetes) []check {
+	return []check{
+		{"a bad upgrade is rejected or stops at one pod, and a rollback recovers" + k.suffix(), k.in("bad-upgrade", badUpgrade)},
+		{"an upgrade in stages keeps a bad revision from recreated pods" + k.suffix(), k.in("stages", upgradeInStages)},
+		{"an update completes although a pod restarts or is down" + k.suffix(), k.in("unready", unreadyDuringUpdate)},
+	}
 }
 
 // A failure is the panic that ends a check.

@@ -2,7 +2,8 @@
 # node.sh STATE IMAGE...
 #
 # Runs a Kubernetes cluster of one node, with the images of the given OCI archives, until its input ends. It needs root, and
-# a directory TOOLS with the programs that chart.sh installs. CONTROLLER_MANAGER can name another binary below TOOLS.
+# a directory TOOLS with the programs that chart.sh installs. STATEFULSET_CONTROLLER can name a version, whose
+# StatefulSet controller then replaces the one of kube-controller-manager.
 #
 # Once the cluster works, it prints the ID of a process in the node's namespaces. The API server is reachable only from that
 # network namespace, with STATE/kubeconfig. The node has no route to anywhere else. Its root user is an unprivileged user of
@@ -58,7 +59,7 @@ on_host() {
     for group in "${cgroups[@]}"; do echo $BASHPID >"$group/cgroup.procs"; done
     # The node's root may not be able to reach TOOLS by its path. It waits for its ID map, and then becomes root.
     # shellcheck disable=SC2016
-    exec env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin CONTROLLER_MANAGER="${CONTROLLER_MANAGER:-}" unshare --mount bash -c '
+    exec env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin STATEFULSET_CONTROLLER="${STATEFULSET_CONTROLLER:-}" unshare --mount bash -c '
       mount --bind "$2" "$1/tools"
       exec unshare --user --keep-caps bash -c "echo >\"\$0/started\"; read -r <\"\$0/mapped\"; exec \"\$@\"" "$1" \
         setpriv --reuid 0 --regid 0 --clear-groups --inh-caps -all \
@@ -202,8 +203,12 @@ END
   cache 30
 }
 END
-  local common=(--kubeconfig kubeconfig --leader-elect=false --secure-port 0)
-  daemon "tools/${CONTROLLER_MANAGER:-kubernetes/bin/kube-controller-manager}" "${common[@]}" \
+  local common=(--kubeconfig kubeconfig --leader-elect=false --secure-port 0) controllers='*'
+  if [ -n "$STATEFULSET_CONTROLLER" ]; then
+    controllers+=,-statefulset
+    daemon "tools/statefulset-controller-$STATEFULSET_CONTROLLER"
+  fi
+  daemon kube-controller-manager "${common[@]}" --controllers "$controllers" \
     --service-account-private-key-file accounts.key --node-monitor-grace-period 1h
   daemon kube-scheduler "${common[@]}"
   daemon kubelet --kubeconfig kubeconfig --config kubelet.yaml --node-ip $address
@@ -251,7 +256,7 @@ in_node() {
   start_containerd
   retry kubectl get --raw /readyz
   start_components
-  { storage_class local true 80 && storage_class small false 3 200m; } | kubectl create --filename - >/dev/null
+  { storage_class local true 100 && storage_class small false 3 200m; } | kubectl create --filename - >/dev/null
   retry kubectl wait --for=condition=Ready node/node
   echo >started
   while true; do wait || true; sleep 1; done # process 1 reaps orphans

@@ -189,6 +189,7 @@ func (c chart) checkRejections() {
 		`resources: {limits: {memroy: 1G}}`: "memroy",
 		`restore: {backup: latest}`:         "needs backup.url",
 		`replicas: 2`:                       "replicas",
+		`updatePartition: 3`:                "would update no pod",
 		`clusterId: my-cluster`:             "clusterId",
 		`terminationGracePeriodSeconds: 5`:  "terminationGracePeriodSeconds",
 		`rack: {names: [a], podLabel: b}`:   "names",
@@ -220,6 +221,15 @@ func (c chart) checkRejections() {
 	}
 }
 
+// checkPartition also removes the value, as --reuse-values does after an earlier chart.
+func (c chart) checkPartition() {
+	for values, want := range map[string]int{"": 0, "updatePartition: null": 0, "updatePartition: 2": 2} {
+		got := c.render(values).statefulSet().Spec.Strategy.RollingUpdate.Partition
+		require(got != nil, "%q: the StatefulSet has no partition", values)
+		require(*got == want, "%q: the partition is %d, want %d", values, *got, want)
+	}
+}
+
 func (c chart) checkUpgrades() {
 	clusterID := func(list manifests) string {
 		args := list.pod().Spec.Containers[0].Args
@@ -229,7 +239,7 @@ func (c chart) checkUpgrades() {
 	}
 	first := c.render("")
 	must(uuid.Parse(clusterID(first)))
-	for values, restarts := range map[string]bool{"replicas: 5": false, "replicas: 1": true, "config: {num.partitions: 2}": true, `nodeConfig: {"2": {num.partitions: 2}}`: true} {
+	for values, restarts := range map[string]bool{"replicas: 5": false, "updatePartition: 2": false, "replicas: 1": true, "config: {num.partitions: 2}": true, `nodeConfig: {"2": {num.partitions: 2}}`: true} {
 		next := c.render(values, "--is-upgrade")
 		require(clusterID(next) == clusterID(first), "%s changes the cluster ID", values)
 		require(reflect.DeepEqual(next.pod(), first.pod()) != restarts, "%s: want a restart: %t", values, restarts)

@@ -149,8 +149,11 @@ readinessProbe: {periodSeconds: 3, timeoutSeconds: 3, failureThreshold: 3}
 # A pod that is deleted goes on serving for up to this time, until "gregor cluster can-stop" allows its shutdown. 0 turns
 # that off.
 canStopTimeoutSeconds: 600
-# A further pause between two pods of a rolling update. Kubernetes 1.31 ignores it.
+# A further pause between two pods of a rolling update. Kubernetes 1.31 and earlier ignore it.
 minReadySeconds: 0
+# Pods with a lower ordinal keep the previous revision, even if they are deleted. See "Upgrade in stages" in
+# docs/kubernetes.md.
+updatePartition: 0
 # The time for the shutdown itself; the chart adds canStopTimeoutSeconds. A shutdown takes at most 10 seconds, or 25 with
 # more than 20,000 replicas on the node.
 terminationGracePeriodSeconds: 30

@@ -10,6 +10,9 @@
 {{- if and (eq $external.type "NodePort") (gt (add $external.firstNodePort $replicas) 65536) -}}
 {{- fail "external.firstNodePort leaves too few ports for the replicas" -}}
 {{- end -}}
+{{- if ge (int .Values.updatePartition) $replicas -}}
+{{- fail (printf "updatePartition=%d would update no pod, because replicas is %d and ordinals start at 0" (int .Values.updatePartition) $replicas) -}}
+{{- end -}}
 {{- range $id, $_ := .Values.nodeConfig -}}
 {{- if ge (int $id) $replicas -}}
 {{- fail (printf "nodeConfig.%s: there is no such node, because replicas is %d and node IDs start at 0" $id $replicas) -}}

@@ -16,8 +16,11 @@ spec:
   serviceName: {{ $name }}-headless
   # No node becomes ready without a majority of the controllers, so the pods must not wait for each other.
   podManagementPolicy: Parallel
-  # Without a partition, a pod that is deleted before a stalled update has reached it returns with its old revision.
-  updateStrategy: {type: RollingUpdate}
+  updateStrategy:
+    type: RollingUpdate
+    # The partition is needed even if it is 0. Without it, a pod can return with the old revision during an update, and
+    # Kubernetes 1.37 deletes every unready pod of the old revision. Such a pod would be deleted again and again.
+    rollingUpdate: {partition: {{ int .Values.updatePartition }}}
   minReadySeconds: {{ int .Values.minReadySeconds }}
   selector:
     matchLabels: {{- include "gregor.selectorLabels" . | nindent 6 }}
