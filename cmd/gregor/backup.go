@@ -323,6 +323,13 @@ func backupPruneText(p *archive.Pruning) string {
 		fmt.Fprintf(&b, "keeping %s longer, because later ones cover less or are of another cluster; to give them up, prune with --delete %s\n",
 			human.Count(len(p.Uncovered), "backup"), strings.Join(p.Uncovered, ","))
 	}
+	if len(p.Immutable) > 0 {
+		fmt.Fprintf(&b, "keeping %s that the store does not permit deleting yet: %s\n",
+			human.Count(len(p.Immutable), "backup"), strings.Join(p.Immutable, ","))
+	}
+	if p.ImmutableObjects > 0 {
+		fmt.Fprintf(&b, "keeping %s that the store does not permit deleting yet\n", human.Count(p.ImmutableObjects, "unused data object"))
+	}
 	for _, h := range p.Held {
 		fmt.Fprintf(&b, "warning: keeping backup %[1]s, because it has what backup %[2]s reports as lost; "+
 			"restore what you need, and once a later backup is complete, prune with --delete %[1]s\n",

@@ -43,7 +43,7 @@ func (w *Writer) loadEarlier(ctx context.Context, list []*Entry) error {
 		case w.Previous != nil || e.has(deletingSuffix):
 		case e.State == Unfinished:
 			if len(w.Earlier)-len(w.Baselines) < interruptedMax {
-				m, err = w.r.load(ctx, e.ID, pendingSuffix)
+				m, err = w.r.load(ctx, e.ID, e.pending.key())
 			}
 		case !isOfOtherHistory && !scopes[e.Series.Scope]:
 			if m, err = w.r.Load(ctx, e.ID); err == nil {

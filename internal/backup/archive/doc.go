@@ -12,6 +12,9 @@
 //	backups/ID.deleting                         empty; a prune has begun to delete the backup
 //	locks/ID                                    empty; a prune is running
 //
+// In a store that does not permit replacing an object, the later versions of a pending object or a lock have the suffixes
+// .1, .2 and so on, and the highest number counts. A lock that cannot be deleted ends with the empty locks/ID.released.
+//
 // An ID is the start time in UTC, such as 20260131T120000Z, followed by a hyphen and eight random hexadecimal digits. A
 // backup writes its pending object, its data, its summary and its manifest, in that order, and then deletes the pending
 // object.

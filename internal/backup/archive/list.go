@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -36,6 +37,7 @@ type Entry struct {
 	maybeNewest bool                 // only its own clock says that it is not the newest backup
 	err         error                // of Problem
 	documents   map[string]time.Time // when each one was written, by suffix
+	pending     renewable            // with the highest number in the listing
 
 	// readCoverage sets these.
 	coverage *coverage // nil if the manifest was not read
@@ -44,7 +46,7 @@ type Entry struct {
 
 func newEntry(id string) *Entry {
 	began, _ := time.Parse("20060102T150405", id[:15])
-	return &Entry{ID: id, Time: began, documents: map[string]time.Time{}}
+	return &Entry{ID: id, Time: began, documents: map[string]time.Time{}, pending: renewable{base: keyOf(id, pendingSuffix)}}
 }
 
 func (e *Entry) has(suffix string) bool {
@@ -64,7 +66,15 @@ func (r *Repository) scan(ctx context.Context) (map[string]*Entry, error) {
 		if entries[id] == nil {
 			entries[id] = newEntry(id)
 		}
-		entries[id].documents[match[2]] = o.Modified
+		e, suffix := entries[id], match[2]
+		if suffix != "" {
+			e.documents[suffix] = o.Modified
+			return nil
+		}
+		if number, _ := strconv.Atoi(match[3]); number >= e.pending.number { // 0 if it is missing
+			e.pending.number = number
+			e.documents[pendingSuffix] = o.Modified
+		}
 		return nil
 	})
 	return entries, err
@@ -76,6 +86,8 @@ func (r *Repository) List(ctx context.Context) ([]*Entry, error) {
 	if err != nil {
 		return nil, err
 	}
+	// A store that keeps objects for some time keeps the marker of a deletion longer than the backup.
+	maps.DeleteFunc(entries, func(_ string, e *Entry) bool { return len(e.documents) == 1 && e.has(deletingSuffix) })
 	return r.extend(ctx, nil, slices.Collect(maps.Values(entries)))
 }
 

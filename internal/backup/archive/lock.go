@@ -1,9 +1,12 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -28,7 +31,9 @@ func hasExpired(written, now time.Time) bool { return now.Sub(written).Abs() > l
 // modified returns the time of an object, which is the store's clock if the object was just written.
 func (r *Repository) modified(ctx context.Context, key string) (at time.Time, _ error) {
 	err := r.list(ctx, key, func(o objectstore.Object) error {
-		at = o.Modified
+		if o.Key == key {
+			at = o.Modified
+		}
 		return nil
 	})
 	if err == nil && at.IsZero() {
@@ -37,24 +42,49 @@ func (r *Repository) modified(ctx context.Context, key string) (at time.Time, _ 
 	return at, err
 }
 
-// awaitPrunes calls write, which stores the object key, until no prune is running afterwards.
-func (r *Repository) awaitPrunes(ctx context.Context, key string, write func() error) error {
+// A foundLock is the lock of one prune in a listing.
+type foundLock struct {
+	keys     []string
+	renewed  time.Time // of the newest key
+	released bool
+}
+
+func (f *foundLock) isHeld(now time.Time) bool { return !f.released && !hasExpired(f.renewed, now) }
+
+// listLocks returns the locks by their first key.
+func (r *Repository) listLocks(ctx context.Context) (map[string]*foundLock, error) {
+	locks := map[string]*foundLock{}
+	err := r.list(ctx, locksDir, func(o objectstore.Object) error {
+		match := lockKey().FindStringSubmatch(o.Key)
+		if match == nil {
+			return nil
+		}
+		base := locksDir + match[1]
+		f := cmp.Or(locks[base], new(foundLock))
+		locks[base] = f
+		f.keys = append(f.keys, o.Key)
+		f.released = f.released || match[2] == releasedSuffix
+		if o.Modified.After(f.renewed) {
+			f.renewed = o.Modified
+		}
+		return nil
+	})
+	return locks, err
+}
+
+// awaitPrunes calls write, which stores the object written, until no prune is running afterwards.
+func (r *Repository) awaitPrunes(ctx context.Context, written *renewable, write func() error) error {
 	for wait := backoff.Exponential(200*time.Millisecond, 10*time.Second); ; {
 		if err := write(); err != nil {
 			return err
 		}
-		var newest time.Time
-		err := r.list(ctx, locksDir, func(o objectstore.Object) error {
-			if lockKey().MatchString(o.Key) && o.Modified.After(newest) {
-				newest = o.Modified
-			}
-			return nil
-		})
-		if err != nil || newest.IsZero() {
+		locks, err := r.listLocks(ctx)
+		if err != nil || len(locks) == 0 {
 			return err
 		}
-		now, err := r.modified(ctx, key)
-		if err != nil || hasExpired(newest, now) {
+		now, err := r.modified(ctx, written.key())
+		isHeld := func(f *foundLock) bool { return f.isHeld(now) }
+		if err != nil || !slices.ContainsFunc(slices.Collect(maps.Values(locks)), isHeld) {
 			return err
 		}
 		if err := wait.Wait(ctx); err != nil {
@@ -73,11 +103,24 @@ func (r *Repository) reserveLocks() {
 
 // A lock keeps backups from finishing while a prune runs.
 type lock struct {
-	r   *Repository
-	key string
+	r      *Repository
+	object renewable
 
 	// renewed is when the last successful write began. It has no monotonic reading, so that a suspension counts.
 	renewed time.Time
+}
+
+func (r *Repository) newLock(now time.Time) *lock {
+	return &lock{r: r, object: renewable{base: locksDir + newID(now)}}
+}
+
+// release deletes the lock, or marks it if the store does not permit that. It expires if this fails.
+func (l *lock) release(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lockLife/8)
+	defer cancel()
+	if gone, err := deleteInOrder(ctx, l.r.delete, l.object.keys()...); !gone && err == nil {
+		l.r.put(ctx, l.object.base+releasedSuffix, nil)
+	}
 }
 
 // renew writes the lock if that is due. It fails if the lock may have expired, because a backup can have finished then.
@@ -87,7 +130,7 @@ func (l *lock) renew(ctx context.Context) error {
 	if wasHeld && now.Sub(l.renewed) < lockLife/8 {
 		return nil
 	}
-	if err := l.r.put(ctx, l.key, nil); err != nil { // an empty file needs no space on a full disk
+	if err := l.r.renew(ctx, &l.object, nil); err != nil { // an empty file needs no space on a full disk
 		return err
 	}
 	// The time is read after the write, because the earlier lock had to last until then.
@@ -120,7 +163,7 @@ func (l *lock) delete(ctx context.Context, keys ...string) error {
 // backups could have finished since the plan.
 func (l *lock) checkWritten() error {
 	if l.renewed.IsZero() {
-		return fmt.Errorf("a prune would delete objects before it has written its lock %s", l.key)
+		return fmt.Errorf("a prune would delete objects before it has written its lock %s", l.object.base)
 	}
 	return nil
 }
@@ -132,31 +175,26 @@ func (l *lock) acquire(ctx context.Context) (time.Time, error) {
 	if err := l.renew(ctx); err != nil {
 		return time.Time{}, err
 	}
-	now, err := l.r.modified(ctx, l.key)
+	now, err := l.r.modified(ctx, l.object.key())
 	if err != nil {
 		return now, err
 	}
 	// The lock is written before the listing, so that of two prunes at least one sees the other.
-	var expired []string
-	running := false
-	err = l.r.list(ctx, locksDir, func(o objectstore.Object) error {
-		switch {
-		case o.Key == l.key || !lockKey().MatchString(o.Key):
-		case hasExpired(o.Modified, now):
-			expired = append(expired, o.Key)
-		default:
-			running = true
-		}
-		return nil
-	})
-	switch {
-	case err != nil:
+	others, err := l.r.listLocks(ctx)
+	if err != nil {
 		return now, err
-	case running:
-		return now, fmt.Errorf("another prune of %s is running, or was killed less than %v ago; try again later",
-			l.r.URL(), lockLife)
-	case expired != nil:
-		return now, l.delete(ctx, expired...)
+	}
+	delete(others, l.object.base)
+	for _, other := range others {
+		if other.isHeld(now) {
+			return now, fmt.Errorf("another prune of %s is running, or was killed less than %v ago; try again later",
+				l.r.URL(), lockLife)
+		}
+	}
+	for _, other := range others {
+		if _, err := deleteInOrder(ctx, l.delete, other.keys...); err != nil {
+			return now, err
+		}
 	}
 	return now, nil
 }

@@ -18,14 +18,15 @@ const (
 	summarySuffix  = ".summary"
 	pendingSuffix  = ".pending"
 	deletingSuffix = ".deleting"
+	releasedSuffix = ".released"
 
 	idPattern = `\d{8}T\d{6}Z-[0-9a-f]{8}`
 )
 
 var (
 	idSyntax    = lazy.Regexp(`^` + idPattern + `$`)
-	documentKey = lazy.Regexp(`^backups/(` + idPattern + `)(\.manifest|\.summary|\.pending|\.deleting)$`)
-	lockKey     = lazy.Regexp(`^locks/` + idPattern + `$`)
+	documentKey = lazy.Regexp(`^backups/(` + idPattern + `)(?:(\.manifest|\.summary|\.deleting)|\.pending(?:\.(\d{1,9}))?)$`)
+	lockKey     = lazy.Regexp(`^locks/(` + idPattern + `)(\.\d{1,9}|\.released)?$`)
 	dataKey     = lazy.Regexp(`^data/[\w.-]+\.topic/\d+/\d{20}-(` + idPattern + `)-\d+\.log$`)
 )
 

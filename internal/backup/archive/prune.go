@@ -5,16 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/objectstore"
 	"github.com/gregor-kafka/gregor/internal/support/invariant"
 )
-
-// deletionsPerRequest is S3's limit.
-const deletionsPerRequest = 1000
 
 // lockAttempts is how often a prune takes its lock. That is enough for an outage of ten minutes that affects only
 // deletions.
@@ -27,6 +23,10 @@ type Pruning struct {
 	Kept    []string `json:"kept"`
 	Objects int      `json:"objects"` // the deleted data objects
 	Bytes   int64    `json:"bytes"`
+
+	// The store does not permit deleting these yet. The backups are also in Kept, and no backup uses the objects.
+	Immutable        []string `json:"immutable,omitempty"`
+	ImmutableObjects int      `json:"immutableObjects,omitempty"`
 
 	Held      []Hold   `json:"held,omitempty"`      // the backups that stay whatever their age
 	Uncovered []string `json:"uncovered,omitempty"` // the IDs of those that stay because later backups cover less
@@ -51,12 +51,8 @@ func (r *Repository) Prune(ctx context.Context, policy Policy, dryRun bool) (*Pr
 		return p, nil
 	}
 	r.reserveLocks()
-	l := &lock{r: r, key: locksDir + newID(now)}
-	defer func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lockLife/8)
-		defer cancel()
-		r.delete(ctx, l.key) // it expires if this fails
-	}()
+	l := r.newLock(now)
+	defer l.release(ctx)
 	var earlier *Pruning
 	// A backup can finish while the lock has expired, so each attempt needs a new plan.
 	for attempt := 1; ; attempt++ {
@@ -115,6 +111,15 @@ func (p *Pruning) addUnused(key string, size int64) {
 	p.unused[key] = size
 	p.Objects++
 	p.Bytes += size
+}
+
+// keepObject takes a data object out of the deletions, if it is among them.
+func (p *Pruning) keepObject(key string) {
+	if size, unused := p.unused[key]; unused {
+		delete(p.unused, key)
+		p.Objects--
+		p.Bytes -= size
+	}
 }
 
 // planPrune decides what a prune deletes. It writes nothing but the lock, which is nil for a dry run.
@@ -270,7 +275,7 @@ func (r *Repository) readPending(ctx context.Context, p *Pruning, now time.Time)
 		case e.has(manifestSuffix), isOvertaken:
 			p.abandoned = append(p.abandoned, e)
 		default:
-			m, err := r.load(ctx, e.ID, pendingSuffix)
+			m, err := r.load(ctx, e.ID, e.pending.key())
 			if errors.Is(err, ErrMissing) {
 				continue // the backup has finished since the scan, so its manifest is read next
 			}
@@ -338,64 +343,4 @@ func (p Policy) hold(list []*Entry, doomed map[string]bool) (held []Hold) {
 		}
 	}
 	return held
-}
-
-// applyPrune deletes the manifests before any data, and each backup's documents in an order that never shows it as
-// corrupt.
-func (r *Repository) applyPrune(ctx context.Context, p *Pruning, l *lock) error {
-	if invariant.Enabled() {
-		invariant.Assert(p.checkDeletions())
-	}
-	var documents []string
-	for _, e := range p.abandoned {
-		// The summary goes first, because one without any other document shows a lost manifest.
-		if !e.has(manifestSuffix) {
-			documents = append(documents, keyOf(e.ID, summarySuffix))
-		}
-		documents = append(documents, keyOf(e.ID, pendingSuffix), keyOf(e.ID, deletingSuffix))
-	}
-	for _, key := range documents {
-		if err := l.delete(ctx, key); err != nil {
-			return err
-		}
-	}
-	for _, id := range p.Deleted {
-		// This object explains the missing manifest if the prune is interrupted.
-		if err := r.put(ctx, keyOf(id, deletingSuffix), nil); err != nil {
-			return err
-		}
-		for _, suffix := range []string{manifestSuffix, summarySuffix, deletingSuffix} {
-			if err := l.delete(ctx, keyOf(id, suffix)); err != nil {
-				return err
-			}
-		}
-	}
-	for keys := range slices.Chunk(slices.Sorted(maps.Keys(p.unused)), deletionsPerRequest) {
-		if err := l.delete(ctx, keys...); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// checkDeletions checks that a plan was made under the lock, and deletes nothing that it keeps, holds or needs.
-func (p *Pruning) checkDeletions() error {
-	switch {
-	case p.DryRun:
-		return errors.New("a prune would apply a plan that was made without the lock")
-	case len(p.Kept) == 0:
-		return errors.New("a prune would keep no backup")
-	}
-	for _, id := range p.Deleted {
-		isHeld := slices.ContainsFunc(p.Held, func(h Hold) bool { return h.ID == id })
-		if isHeld || slices.Contains(p.Kept, id) {
-			return fmt.Errorf("a prune would delete backup %s, which it holds or keeps", id)
-		}
-	}
-	for key := range p.unused {
-		if writerOf(key) == "" || p.isUsed(key) {
-			return fmt.Errorf("a prune would delete %s, which is no unused data object", key)
-		}
-	}
-	return nil
 }

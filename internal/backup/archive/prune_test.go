@@ -189,7 +189,7 @@ func TestPruneDuringBackup(t *testing.T) {
 func TestCommitWaitsForPrune(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		_, r, _ := threeBackups(t)
-		began := must((&lock{r: r, key: locksDir + newID(time.Now())}).acquire(t.Context()))
+		began := must(r.newLock(time.Now()).acquire(t.Context()))
 		write(t, r, 4000, map[string]*testLog{"b": logOf(1)})
 		if waited := time.Since(began); waited < lockLife || waited > 2*lockLife {
 			t.Errorf("the backup waited %v for a lock that expires after %v", waited, lockLife)

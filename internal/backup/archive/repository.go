@@ -149,14 +149,6 @@ func (r *Repository) corrupt(key, format string, args ...any) error {
 	return r.objectError(key, fmt.Errorf("%w: %s", ErrCorrupt, fmt.Sprintf(format, args...)))
 }
 
-func (r *Repository) put(ctx context.Context, key string, data []byte) error {
-	err := r.store.Put(ctx, r.place.Prefix+key, bytes.NewReader(data), int64(len(data)))
-	if err != nil {
-		return fmt.Errorf("cannot write to %s: %w", r.URL(), err)
-	}
-	return nil
-}
-
 func (r *Repository) delete(ctx context.Context, keys ...string) error {
 	full := make([]string, len(keys))
 	for i, key := range keys {
@@ -186,18 +178,26 @@ func documentSum(version string, body []byte) string {
 	return fmt.Sprintf("%x", h.Sum(nil))
 }
 
-// putDocument stores a line with the format and a checksum, followed by the JSON of v. If secret is set and the
-// repository has a key, the JSON is encrypted.
 func (r *Repository) putDocument(ctx context.Context, key string, v any, secret bool) error {
+	document, err := r.encodeDocument(v, secret)
+	if err != nil {
+		return err
+	}
+	return r.put(ctx, key, document)
+}
+
+// encodeDocument returns a line with the format and a checksum, followed by the JSON of v. If secret is set and the
+// repository has a key, the JSON is encrypted.
+func (r *Repository) encodeDocument(v any, secret bool) ([]byte, error) {
 	body, err := json.Marshal(v)
 	if err == nil && secret && r.keyID != "" {
 		body, err = remote.Seal(nil, body, r.keyID, r.keys[r.keyID])
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
 	version := fmt.Sprint(Format)
-	return r.put(ctx, key, fmt.Appendf(nil, "%s %s %s\n%s", documentMagic, version, documentSum(version, body), body))
+	return fmt.Appendf(nil, "%s %s %s\n%s", documentMagic, version, documentSum(version, body), body), nil
 }
 
 // getDocument reads what putDocument has stored. The error is an *ObjectError.
@@ -245,11 +245,11 @@ func (r *Repository) Load(ctx context.Context, id string) (*Manifest, error) {
 	if !idSyntax().MatchString(id) {
 		return nil, fmt.Errorf("%.100q is not the ID of a backup; see gregor backup list", id)
 	}
-	return r.load(ctx, id, manifestSuffix)
+	return r.load(ctx, id, keyOf(id, manifestSuffix))
 }
 
-func (r *Repository) load(ctx context.Context, id, suffix string) (*Manifest, error) {
-	m, key := new(Manifest), keyOf(id, suffix)
+func (r *Repository) load(ctx context.Context, id, key string) (*Manifest, error) {
+	m := new(Manifest)
 	if err := r.getDocument(ctx, key, m); err != nil {
 		return nil, err
 	}

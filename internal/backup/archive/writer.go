@@ -37,6 +37,7 @@ type Writer struct {
 	holds   []Hold               // of the earlier backups
 	follows Predecessor
 	objects atomic.Int64
+	pending renewable
 }
 
 // A Subject says what a backup copies.
@@ -59,6 +60,7 @@ func (r *Repository) Begin(ctx context.Context, of Subject, now time.Time) (*Wri
 		}
 	}
 	w := &Writer{ID: newID(now), r: r, subject: of, holds: holdsIn(finished(list)), follows: predecessorIn(finished(list))}
+	w.pending.base = keyOf(w.ID, pendingSuffix)
 	if err := w.loadEarlier(ctx, list); err != nil {
 		return nil, err
 	}
@@ -146,13 +148,21 @@ func (w *Writer) dropUnusable(m *Manifest, sizes map[string]int64) {
 }
 
 // Checkpoint records the objects that have been written, so that a prune keeps them and a later backup can resume.
+// It must not be called concurrently.
 func (w *Writer) Checkpoint(ctx context.Context, m *Manifest) error {
 	m.ID, m.ClusterID = w.ID, w.subject.ClusterID
 	if err := m.validate(); err != nil {
 		return fmt.Errorf("cannot store the manifest: %w", err)
 	}
-	return w.r.putDocument(ctx, keyOf(w.ID, pendingSuffix), m, true)
+	document, err := w.r.encodeDocument(m, true)
+	if err != nil {
+		return err
+	}
+	return w.r.renew(ctx, &w.pending, document)
 }
+
+// KeepsCheckpoints reports whether the store has refused to replace a checkpoint, so that each one takes space.
+func (w *Writer) KeepsCheckpoints() bool { return w.pending.number > 0 }
 
 // Commit finishes the backup. It waits while a prune is running, and fails if an object of m does not exist.
 func (w *Writer) Commit(ctx context.Context, m *Manifest) (Summary, error) {
@@ -166,7 +176,7 @@ func (w *Writer) Commit(ctx context.Context, m *Manifest) (Summary, error) {
 		}
 	}
 	m.Holds = sortHolds(m.Holds)
-	if err := r.awaitPrunes(ctx, keyOf(w.ID, pendingSuffix), func() error { return w.Checkpoint(ctx, m) }); err != nil {
+	if err := r.awaitPrunes(ctx, &w.pending, func() error { return w.Checkpoint(ctx, m) }); err != nil {
 		return Summary{}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, pendingLife/2) // until then, each prune keeps the objects
@@ -187,7 +197,7 @@ func (w *Writer) Commit(ctx context.Context, m *Manifest) (Summary, error) {
 	if err := r.putDocument(ctx, keyOf(w.ID, manifestSuffix), m, true); err != nil {
 		return Summary{}, err
 	}
-	r.delete(ctx, keyOf(w.ID, pendingSuffix)) // the backup is complete; a prune deletes the object if this fails
+	deleteInOrder(ctx, r.delete, w.pending.keys()...) // the backup is complete; a prune deletes them if this fails
 	r.reserveLocks()
 	return s, nil
 }

@@ -22,7 +22,8 @@ const (
 	defaultPatience = 30 * time.Second
 
 	// checkpointInterval is the shortest time between two checkpoints. A large manifest makes it longer.
-	checkpointInterval = 2 * time.Second
+	checkpointInterval    = 2 * time.Second
+	checkpointIntervalMax = 5 * time.Minute
 )
 
 // Options configure a backup. Cluster and Repository must be set.
@@ -191,7 +192,10 @@ func (r *run) withCheckpoints(ctx context.Context, work func(context.Context) er
 		for interval := checkpointInterval; backoff.Sleep(working, interval) == nil; {
 			began := time.Now()
 			checkpoint(ctx)
-			interval = min(max(checkpointInterval, 50*time.Since(began)), 5*time.Minute)
+			interval = min(max(checkpointInterval, 50*time.Since(began)), checkpointIntervalMax)
+			if r.writer.KeepsCheckpoints() {
+				interval = checkpointIntervalMax
+			}
 		}
 	})
 	err := work(ctx)

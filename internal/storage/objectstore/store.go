@@ -21,6 +21,8 @@ var (
 	ErrUnavailable = errors.New("object store is unavailable")
 	// ErrDenied means that the store knows the credentials, but does not permit them the operation.
 	ErrDenied = errors.New("access denied")
+	// ErrImmutable means that a retention rule or a legal hold does not permit replacing or deleting an object yet.
+	ErrImmutable = errors.New("the object is immutable")
 	// ErrArchived means that an object exists, but cannot be read in its storage class.
 	ErrArchived = errors.New("the object is in an archive storage class; move it to a class that can be read at once")
 )

@@ -93,6 +93,8 @@ func (r *rejection) classify() *httpstore.Error {
 		e.Setting = httpstore.Bucket
 	case r.Code == "BlobArchived", r.Code == "BlobBeingRehydrated":
 		e.Cause = objectstore.ErrArchived
+	case r.Code == "BlobImmutableDueToPolicy", r.Code == "BlobImmutableDueToLegalHold":
+		e.Cause = objectstore.ErrImmutable
 	case r.Code == "AuthorizationPermissionMismatch":
 		e.Setting, e.Cause = httpstore.Credentials, objectstore.ErrDenied
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:

@@ -130,6 +130,8 @@ func classify(r minio.ErrorResponse, region string) *httpstore.Error {
 		e.Setting = httpstore.StorageClass
 	case "InvalidObjectState":
 		e.Cause = objectstore.ErrArchived
+	case "RetentionPolicyNotMet", "ObjectLockedByBucketPolicy": // of Google Cloud Storage, and of Cloudflare R2
+		e.Cause = objectstore.ErrImmutable
 	case minio.AccessDenied:
 		e.Setting, e.Cause = httpstore.Credentials, objectstore.ErrDenied
 		if r.Region != "" && r.Region != region {
