@@ -7,7 +7,7 @@
 // fields.
 //
 // The file has no name. The handler loads one set after the other once the whole request has arrived. Each such request
-// is charged an eighth of the memory pool `requests`, which allows seven files at once. The files count as new records
-// on a full disk (internal/storage/diskspace/doc.go). If one cannot be written, its partitions get KAFKA_STORAGE_ERROR,
+// is charged an eighth of the memory pool `requests`, which allows seven files at once. The files may borrow a part of
+// the disk's reserve (internal/storage/diskspace/doc.go). If one cannot be written, its partitions get KAFKA_STORAGE_ERROR,
 // and the producer retries. A log directory on tmpfs keeps these files in memory, like its logs.
 package spool

@@ -175,3 +175,32 @@ func TestSmallAppendsRarelyChangeTheLedgerOfARoomyDisk(t *testing.T) {
 	f(2*ampleRoom, 2)
 	f(ampleRoom, total/blockSize)
 }
+
+func TestSpoolFileDoesNotMakeItsDiskFull(t *testing.T) {
+	x := newFixture(t)
+	d := x.dirs.Values()[0]
+	const room = reserve / 8 // above the reserve
+	_, err := x.create("/a/t-0/0.log").WriteAt(make([]byte, x.disk.Free(x.mem)-reserve-room), 0)
+	must(t, err)
+	spool := x.create("/a/gregor-1.spool")
+	var size int64
+	for ; err == nil; size += blockSize {
+		_, err = spool.WriteAt(make([]byte, blockSize), size)
+	}
+	if free := x.disk.Free(x.mem); !vfs.IsFull(err) || free != reserve/4*3 {
+		t.Errorf("the file ended with %v and left %d bytes, want three quarters of the reserve", err, free)
+	}
+	wantRoom := func(when string) {
+		t.Helper()
+		level, err := d.Measure()
+		_, free, _ := x.FS().Space("/a")
+		taken, admitted := d.Take(NewRecords, blockSize)
+		d.Done(taken)
+		if err != nil || level.Full() || !admitted || free != reserve+room {
+			t.Errorf("%s: got %+v, %v, %d free bytes, admitted=%v", when, level, err, free, admitted)
+		}
+	}
+	wantRoom("while the file is open")
+	must(t, errors.Join(spool.Close(), x.mem.Remove("/a/gregor-1.spool")))
+	wantRoom("afterwards")
+}

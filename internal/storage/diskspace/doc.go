@@ -28,6 +28,9 @@
 //	checkpoints and other small files                                      1/16 of the file is left
 //	the metadata log; log start offsets; the replay of the journal         nothing is left
 //
+// The file of a spooled request counts as free space, so it never makes its directory full. It stops growing when 3/4 of
+// the reserve are left, and the appends beside it when half are.
+//
 // A clean shutdown needs up to 12 KiB for each partition that was written. If that exceeds the limit above, the node
 // exits with status 1, and the next startup recovers the logs. The rest of the file remains for consumer groups and
 // elections.

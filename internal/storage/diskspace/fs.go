@@ -62,7 +62,21 @@ func (c countingFS) OpenFile(name string, flag int, perm fs.FileMode) (f vfs.Fil
 	if err != nil {
 		return nil, err
 	}
-	return &countingFile{f, d, u, isLog}, nil
+	counting := &countingFile{f, d, u, isLog}
+	if u == Spooled {
+		return &spoolFile{countingFile: counting}, nil
+	}
+	return counting, nil
+}
+
+// Space counts the spool files of a directory as free.
+func (c countingFS) Space(name string) (total, free int64, err error) {
+	d := c.ledger.Dir(name)
+	if d == nil {
+		return c.FS.Space(name)
+	}
+	total, free, _, err = d.space(name)
+	return total, free, err
 }
 
 func (c countingFS) Mkdir(name string, perm fs.FileMode) error {
@@ -123,6 +137,29 @@ func (f *countingFile) WriteAt(p []byte, off int64) (n int, err error) {
 		return err
 	})
 	return n, err
+}
+
+// A spoolFile counts its size in Dir.spooled until it is closed. It has one writer, which only appends.
+type spoolFile struct {
+	*countingFile
+	size int64
+}
+
+func (f *spoolFile) WriteAt(p []byte, off int64) (n int, err error) {
+	f.resize(off + int64(len(p))) // first, because a measurement during the write may already see its bytes
+	n, err = f.countingFile.WriteAt(p, off)
+	f.resize(off + int64(n))
+	return n, err
+}
+
+func (f *spoolFile) Close() error {
+	defer f.resize(0)
+	return f.countingFile.Close()
+}
+
+func (f *spoolFile) resize(size int64) {
+	f.dir.spooled.Add(WholeBlocks(size) - WholeBlocks(f.size))
+	f.size = size
 }
 
 // WholeBlocks returns the space that a file of the given size occupies.

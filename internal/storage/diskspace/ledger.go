@@ -30,14 +30,16 @@ type Dir struct {
 	ledger     *Ledger
 	path       string
 	last       atomic.Pointer[measurement]
-	exhausted  atomic.Bool // from Load until the reserve file exists
-	conserving atomic.Bool // see Conserve
+	exhausted  atomic.Bool  // from Load until the reserve file exists
+	conserving atomic.Bool  // see Conserve
+	spooled    atomic.Int64 // the bytes of the open spool files
 	file       reserveFile
 }
 
-// A measurement is a result of vfs.FS.Space.
+// A measurement is a result of Dir.space.
 type measurement struct {
 	total, free int64
+	spooled     int64 // the part of free that spool files occupy
 	written     int64 // Ledger.written before the call
 }
 
@@ -61,19 +63,30 @@ func (l *Ledger) Dir(path string) *Dir {
 // Measure reads the free space of the file system. It must be called periodically, because only it notices freed space.
 func (d *Dir) Measure() (Level, error) {
 	written := d.ledger.written.Load()
-	total, free, err := d.ledger.fs.Space(d.path)
+	total, free, spooled, err := d.space(d.path)
 	if err != nil {
 		return Level{}, err
 	}
-	m := &measurement{total, free, written}
+	m := &measurement{total, free, spooled, written}
 	if d.level(m).Reserve > 0 { // some FUSE file systems report a size of 0
 		d.last.Store(m)
 	}
 	return d.level(m), nil
 }
 
+// space counts the directory's spool files as free. Otherwise a request could make the disk full, and be rejected for that.
+func (d *Dir) space(path string) (total, free, spooled int64, err error) {
+	before := d.spooled.Load()
+	total, free, err = d.ledger.fs.Space(path)
+	spooled = max(before, d.spooled.Load()) // a file may have grown or been closed meanwhile
+	return total, free + spooled, spooled, err
+}
+
 func (d *Dir) level(m *measurement) Level {
-	return Level{Total: m.total, Free: m.free, Reserve: ReserveOf(d.ledger.reserve, m.total), Held: d.file.size.Load(), exhausted: d.exhausted.Load()}
+	return Level{
+		Total: m.total, Free: m.free, Reserve: ReserveOf(d.ledger.reserve, m.total), Held: d.file.size.Load(),
+		spooled: m.spooled, exhausted: d.exhausted.Load(),
+	}
 }
 
 // Full reports whether the last measurement found less free space than the reserve. It does not access the disk.
@@ -144,7 +157,7 @@ func (d *Dir) admits(u Use, size, pending int64) bool {
 	}
 	level, since := d.level(m), d.ledger.written.Load()-m.written
 	wasFull := level.Full()
-	if wasFull && u == NewRecords {
+	if wasFull && u <= NewRecords {
 		return false
 	}
 	level.Free -= since + pending

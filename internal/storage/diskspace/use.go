@@ -12,8 +12,11 @@ import (
 type Use uint8
 
 const (
+	// Spooled is the temporary file of a Produce request that is too large for memory. It may use a part of the reserve, because
+	// its space is free again when the request ends.
+	Spooled Use = iota
 	// NewRecords are those of producers, and of moves between log directories.
-	NewRecords Use = iota
+	NewRecords
 	// Copies are the appends of followers, and the output of compaction and repair. Followers continue after producers have
 	// stopped, so that equal disks do not leave accepted records uncommitted.
 	Copies
@@ -50,7 +53,8 @@ type Level struct {
 	Reserve     int64 // gregor.disk.reserve.bytes, limited to 5% of Total
 	Held        int64 // in the reserve file
 
-	exhausted bool // see Dir.Load
+	spooled   int64 // the part of Free that spool files occupy for the moment
+	exhausted bool  // see Dir.Load
 }
 
 // ReserveOf returns the reserve of a file system of the given size: the configured one, but at most 5%.
@@ -70,7 +74,7 @@ func (l Level) startupRoom(partitions int) int64 {
 // kept returns how much of the reserve file a use must leave to the later ones.
 func (l Level) kept(u Use) int64 {
 	switch u {
-	case NewRecords, Copies:
+	case Spooled, NewRecords, Copies:
 		return l.heldMax()
 	case Rebuildable:
 		return l.heldMax() / 8 * 7
@@ -91,17 +95,20 @@ func (l Level) kept(u Use) int64 {
 // admits reports whether a use may write size bytes. One append of new records may cross into the reserve. Otherwise the
 // disk would reject large batches without being reported as full.
 func (l Level) admits(u Use, size int64) bool {
+	left := l.Free - l.spooled - size
 	switch u {
+	case Spooled:
+		return !l.Full() && left >= l.Reserve/4*3
 	case NewRecords:
-		return !l.Full()
+		return !l.Full() && l.Free-l.spooled >= l.Reserve/2
 	case Copies:
-		return !l.Full() && size <= l.Free || l.Free-size >= l.Reserve/2
+		return !l.Full() && left >= 0 || left >= l.Reserve/2
 	case Checkpoints:
-		return !l.exhausted || l.Free-size >= MetadataRoom
+		return !l.exhausted || left >= MetadataRoom
 	case Metadata:
 		return true
 	}
-	return l.Free+l.Held-size >= l.kept(u)
+	return left+l.Held >= l.kept(u)
 }
 
 // useOfFile returns the use of the writes to a file. isLog means that Dir.Take has already admitted them.
@@ -112,7 +119,7 @@ func useOfFile(path string) (u Use, isLog bool) {
 	isInternal := topic.IsClusterState(parent)
 	switch {
 	case filepath.Ext(name) == filepath.Ext(checkpoint.SpoolFiles):
-		return NewRecords, false
+		return Spooled, false
 	case !isInternal && (isIndex || isSnapshot || strings.HasPrefix(name, checkpoint.TxnSummaries)):
 		return Rebuildable, false
 	case strings.HasPrefix(name, checkpoint.PartitionMetadataFile) && useOfDir(filepath.Dir(path)) == NewPartitions:
