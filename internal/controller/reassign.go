@@ -154,7 +154,14 @@ func (s *partitionChanges) checkTarget(p *metadata.Partition, target []int32) er
 func targetReplicas(p *metadata.Partition) []int32 { return exclude(p.Replicas, p.RemovingReplicas) }
 
 // originalReplicas returns the replicas that a partition has once its reassignment, if any, is cancelled.
-func originalReplicas(p *metadata.Partition) []int32 { return exclude(p.Replicas, p.AddingReplicas) }
+// They have their former order if that is known, so that the preferred leader is the same again.
+func originalReplicas(p *metadata.Partition) []int32 {
+	original := exclude(p.Replicas, p.AddingReplicas)
+	if p.OriginalOrder == nil {
+		return original
+	}
+	return slices.Concat(include(p.OriginalOrder, original), exclude(original, p.OriginalOrder))
+}
 
 // completeReassignment drops the removing replicas once every adding replica is in the ISR. A replica that stays and is
 // out of sync does not delay that, because the ISR is then at least as large as it would be after a cancel. Only a

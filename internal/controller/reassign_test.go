@@ -220,6 +220,23 @@ func TestReassignmentCancelledWhileOffline(t *testing.T) {
 	f.wantPartition("t", "leader 1/3 isr [1] replicas [1]+[]-[]")
 }
 
+func TestCancelRestoresTheOrder(t *testing.T) {
+	f := newFleet(t)
+	f.startBrokers(1, 2, 3, 4, 5)
+	f.assigned("t", 3, 1, 2)
+	for _, targets := range [][][]int32{{{4, 2, 1}}, {{2, 4, 5}, {1, 5, 2}}} {
+		for _, target := range targets {
+			f.reassign("t", target, true)
+		}
+		if err := f.reassign("t", nil, true); err != nil {
+			t.Fatal(err)
+		}
+		if p := f.img.Topic("t").Partitions[0]; !slices.Equal(p.Replicas, []int32{3, 1, 2}) || p.OriginalOrder != nil {
+			t.Errorf("after %v: got %+v", targets, p)
+		}
+	}
+}
+
 // A cancel that would take a partition offline needs unclean.leader.election.enable.
 func TestReassignmentCancelWouldLoseTheLeader(t *testing.T) {
 	f := newFleetWithELR(t, 2)

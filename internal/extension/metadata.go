@@ -35,3 +35,9 @@ var _ = declare(Entry{
 	Codec:   "int8: 1 for a default, 2 for a request; the record need not have a value",
 	Purpose: "whether the controller or an operator has chosen a replication setting",
 })
+
+var _ = declare(Entry{
+	Kind: StoredTag, In: "PartitionRecord", Number: 26540,
+	Codec:   "int32 array",
+	Purpose: "the order of the replicas before the running reassignment, which a cancellation restores",
+})

@@ -218,6 +218,7 @@ func newPartition(r *PartitionRecord) *Partition {
 		ELR: r.EligibleLeaderReplicas, LastKnownELR: r.LastKnownELR,
 		Leader: r.Leader, LeaderEpoch: r.LeaderEpoch, PartitionEpoch: r.PartitionEpoch, RecoveryState: r.LeaderRecoveryState,
 		CleanEpochs: r.CleanEpochs, CleanRanges: r.CleanRanges, UsedOffsets: r.UsedOffsets, ElectedLogs: r.ElectedLogs, Added: r.Added,
+		OriginalOrder: r.OriginalOrder,
 	}
 	if slices.Equal(p.ISR, p.Replicas) {
 		p.ISR = p.Replicas // share the slice in the usual case; both are read only
@@ -254,6 +255,12 @@ func (p *Partition) Merge(r *PartitionChangeRecord) *Partition {
 	set(&next.AddingReplicas, r.AddingReplicas)
 	set(&next.ELR, r.EligibleLeaderReplicas)
 	set(&next.LastKnownELR, r.LastKnownELR)
+	switch {
+	case !next.Reassigning():
+		next.OriginalOrder = nil
+	case !p.Reassigning():
+		next.OriginalOrder = p.Replicas
+	}
 	switch {
 	case r.Directories != nil:
 		next.Directories = r.Directories

@@ -120,7 +120,7 @@ func (p *Partition) equal(other *Partition) bool {
 		slices.Equal(p.Replicas, other.Replicas) && slices.Equal(p.Directories, other.Directories) && slices.Equal(p.ISR, other.ISR) &&
 		slices.Equal(p.RemovingReplicas, other.RemovingReplicas) && slices.Equal(p.AddingReplicas, other.AddingReplicas) &&
 		slices.Equal(p.ELR, other.ELR) && slices.Equal(p.LastKnownELR, other.LastKnownELR) && slices.Equal(p.CleanRanges, other.CleanRanges) &&
-		slices.Equal(p.ElectedLogs, other.ElectedLogs) && p.Added == other.Added
+		slices.Equal(p.ElectedLogs, other.ElectedLogs) && p.Added == other.Added && slices.Equal(p.OriginalOrder, other.OriginalOrder)
 }
 
 // equal reports whether two registrations are the same.

@@ -81,6 +81,10 @@ type Partition struct {
 	PartitionEpoch   int32
 	RecoveryState    int8
 
+	// OriginalOrder is Replicas from before the running reassignment, which puts its target first. It is nil without a
+	// reassignment, and after a snapshot of Kafka's.
+	OriginalOrder []int32
+
 	// Added is set if gregor's controller has added the partition to an existing topic. The groups that were using the
 	// topic read it from the beginning.
 	Added bool

@@ -312,6 +312,7 @@ type PartitionRecord struct {
 	CleanRanges            []int32 // nil is null
 	ElectedLogs            []ElectedLog
 	Added                  bool
+	OriginalOrder          []int32 // nil is null
 }
 
 // ElectedLog is an element of PartitionRecord.
@@ -401,6 +402,11 @@ func (r *PartitionRecord) appendTo(b []byte, version int16) []byte {
 		body = appendBool(body, r.Added)
 		tags.end(26520, body)
 	}
+	if r.OriginalOrder != nil {
+		body := tags.begin()
+		body = appendArray(body, r.OriginalOrder, true, appendInt32)
+		tags.end(26540, body)
+	}
 	return tags.appendTo(b)
 }
 
@@ -443,6 +449,8 @@ func (r *PartitionRecord) decode(d *decoder, version int16) {
 			}
 		case 26520:
 			r.Added = d.readBool()
+		case 26540:
+			r.OriginalOrder = readArray(d, true, (*decoder).readInt32)
 		}
 	}
 }

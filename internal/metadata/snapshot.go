@@ -101,6 +101,7 @@ func (p *Partition) Record(id uuid.UUID, n int32) *PartitionRecord {
 		EligibleLeaderReplicas: nonEmpty(p.ELR), LastKnownELR: nonEmpty(p.LastKnownELR),
 		Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, LeaderRecoveryState: p.RecoveryState,
 		CleanEpochs: p.CleanEpochs, CleanRanges: nonEmpty(p.CleanRanges), UsedOffsets: p.UsedOffsets, ElectedLogs: p.ElectedLogs, Added: p.Added,
+		OriginalOrder: nonEmpty(p.OriginalOrder),
 	}
 }
 
