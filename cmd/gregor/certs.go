@@ -47,6 +47,10 @@ The private keys are not encrypted. Anyone who can read ` + certs.CAKeyFile + ` 
 		if err != nil {
 			return err
 		}
+		if created.NewAuthority {
+			fmt.Fprintf(cmd.ErrOrStderr(), "created a new certificate authority %s, which no node or client trusts yet; "+
+				"to renew a certificate, give the directory of the existing one with --dir\n", created.Authority)
+		}
 		for _, c := range created.Certificates {
 			if c.Existed {
 				fmt.Fprintf(cmd.ErrOrStderr(), "using the existing certificate %s\n", c.File)
@@ -66,6 +70,7 @@ The private keys are not encrypted. Anyone who can read ` + certs.CAKeyFile + ` 
 
 type createdCerts struct {
 	Authority    string        `json:"authority"`
+	NewAuthority bool          `json:"newAuthority"`
 	Expires      time.Time     `json:"expires"` // of the certificate that expires first
 	Certificates []createdCert `json:"certificates"`
 }
@@ -99,6 +104,7 @@ func (o certsOptions) write() (created createdCerts, err error) {
 		return created, err
 	}
 	created.Authority = filepath.Join(o.dir, certs.CAFile)
+	created.NewAuthority = !certs.HasCA(o.dir)
 	var missing []certs.Leaf
 	for i, name := range names {
 		l := certs.Leaf{Name: name, NotAfter: time.Now().UTC().AddDate(0, 0, o.days).Truncate(time.Second)}

@@ -22,6 +22,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/disks"
 	"github.com/gregor-kafka/gregor/internal/broker/firstusers"
 	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
+	"github.com/gregor-kafka/gregor/internal/broker/lastknown"
 	"github.com/gregor-kafka/gregor/internal/broker/lifecycle"
 	"github.com/gregor-kafka/gregor/internal/broker/links"
 	"github.com/gregor-kafka/gregor/internal/broker/member"
@@ -85,6 +86,8 @@ type Broker struct {
 	timings  lifecycle.Timings
 	logger   *slog.Logger
 	env      Env // with all defaults filled in
+	known    *lastknown.File
+	names    *hostenv.Names // the network for this node's listeners and for other nodes
 	settings *settings.Settings
 	pools    *budget.Pools
 
@@ -179,14 +182,19 @@ func startOnce(ctx context.Context, o Options) (*Broker, error) {
 		return nil, err
 	}
 	b.changes = rpc.NewChangeRecorder(b.env.Now, b.logger, !b.isReadOnly())
+	b.known = lastknown.Read(b.env.FileSystem(func() {}), o.Config.MetadataLogDir())
+	b.names = hostenv.NewNames(b.env.Network, b.known, b.logger)
+	b.started.OnStop("DNS lookups", b.names.Close)
 	b.channels = channels.New(b.env, b.logger, &b.started)
 	b.channels.RecordChanges = b.changes.Record
+	b.channels.NodeNetwork = b.names
+	b.channels.LastKnown = b.known
 	b.setState(web.Starting)
 	o.Config = withNodeID(o.Config, b.env)
 	if b.isReadOnly() {
 		b.tier, err = tiering.ConnectReadOnly(o.Config, b.env, &b.started)
 	} else {
-		b.tier, o.Config, err = tiering.Connect(ctx, o.Config, b.env, b.logger, &b.started)
+		b.tier, o.Config, err = tiering.Connect(ctx, o.Config, b.env, b.known, b.logger, &b.started)
 	}
 	if err != nil {
 		return nil, err
@@ -197,7 +205,7 @@ func startOnce(ctx context.Context, o Options) (*Broker, error) {
 	steps := []func(context.Context, *config.Broker) error{
 		b.setUpSecurity, b.divideResources, b.observeDisks, b.countDiskSpace, b.checkDirs, b.bind, b.serveWeb, b.serveSocketEarly,
 		b.prepareRecovery, b.makeClientGate, b.becomeMember,
-		b.openLogDirs, b.storeCluster, b.serveSocket, b.completeRecovery, b.watchDisks, b.admit, b.startQuorum,
+		b.openLogDirs, b.storeCluster, b.keepLastKnown, b.serveSocket, b.completeRecovery, b.watchDisks, b.admit, b.startQuorum,
 	}
 	if o.Config.IsBroker() {
 		steps = append(steps,

@@ -134,7 +134,7 @@ func (b *Broker) applyQuotas(d *metadata.Delta) {
 }
 
 func (b *Broker) startLimiter(server *wire.Server) {
-	l := connlimit.New(server, b.env.Network, b.pools.Descriptors.Connections, b.quotas, b.logger)
+	l := connlimit.New(server, b.names, b.pools.Descriptors.Connections, b.quotas, b.logger)
 	b.limiter.Store(l) // from now on it receives changes
 	l.Start(b.limitsConfig(), &b.started)
 }

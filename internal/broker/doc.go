@@ -7,7 +7,7 @@
 //
 // # Startup
 //
-//	tier        open the object store, if there is one, and test its settings
+//	tier        open the object store, if there is one, and test its settings if they are new
 //	security    load certificates, prepare SASL and the authorizer
 //	listen      bind the ports, so that a port in use fails the startup before anything changes
 //	web         serve metrics, health and the console, so that the remaining steps can be monitored
@@ -46,6 +46,7 @@
 // # Subpackages
 //
 //	hostenv                the Env, listening sockets and dialing
+//	lastknown              the last answers of outside services, for a startup while they fail
 //	component              runs background tasks, and stops the started components in reverse order
 //	budget                 divides memory and file descriptors
 //	settings, envconfig    the effective configuration; the variables of Kafka's container images

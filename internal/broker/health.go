@@ -2,11 +2,11 @@ package broker
 
 import (
 	"fmt"
-	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/api"
+	"github.com/gregor-kafka/gregor/internal/broker/channels"
 	"github.com/gregor-kafka/gregor/internal/broker/lifecycle"
 	"github.com/gregor-kafka/gregor/internal/broker/problems"
 	"github.com/gregor-kafka/gregor/internal/controller"
@@ -38,13 +38,32 @@ func (b *Broker) health() web.Health {
 	return h
 }
 
+// loginProblems describes the failed logins to other nodes.
+func (b *Broker) loginProblems() (list []problem.Problem) {
+	for _, dialer := range []*channels.Dialer{&b.channels.ToControllers, &b.channels.ToBrokers} {
+		if p, failed := dialer.LoginProblem(); failed {
+			list = append(list, p)
+		}
+	}
+	return list
+}
+
+// quorumRemedy ends the messages about a missing active controller. The quorum may be intact if this node cannot log in.
+func (b *Broker) quorumRemedy() string {
+	if p, failed := b.channels.ToControllers.LoginProblem(); failed {
+		return p.String()
+	}
+	return lifecycle.QuorumRemedy
+}
+
 func (b *Broker) addStartupProblems(h *web.Health) {
 	h.Add(b.recovery.Member().KafkaVoterProblems()...)
+	h.Add(b.loginProblems()...)
 	h.Add(b.historyProblems()...)
 	if why := b.recovery.Stopped(); why != nil {
 		h.Add(*why)
 	} else if b.mode.Clustered() {
-		h.Add(problem.Joining.New("joining the cluster", lifecycle.QuorumRemedy))
+		h.Add(problem.Joining.New("joining the cluster", b.quorumRemedy()))
 	}
 }
 
@@ -52,8 +71,12 @@ func (b *Broker) addRunningProblems(h *web.Health) {
 	h.Add(problems.Storage(b.logs, b.disks, b.quorum)...)
 	h.Add(problems.OfflineReplicas(b.replicas)...)
 	standing := b.standing()
-	if standing.Problems != nil {
-		h.Add(slices.Concat(standing.Problems, b.recovery.Member().KafkaVoterProblems())...)
+	for _, p := range standing.Problems {
+		if p.Code == problem.NoController {
+			p.Remedy = b.quorumRemedy()
+		}
+		h.Add(p)
+		h.Add(b.recovery.Member().KafkaVoterProblems()...)
 	}
 	for _, p := range b.historyProblems() {
 		if h.Ready() { // another node's volume must not take this node out of service
@@ -73,13 +96,14 @@ func (b *Broker) addRunningProblems(h *web.Health) {
 	h.Add(problems.SetAside(b.logs, b.replicas)...)
 	h.Add(b.quorum.SplitProblems()...)
 	h.Add(b.channels.Problems()...)
+	h.Add(b.loginProblems()...)
 	if b.isReadOnly() {
 		h.Add(b.process.ReadOnly.Problems...)
 	}
 	h.Add(b.registry.Status().Problems...)
 	if !b.metadataCurrent() && h.Ready() { // otherwise the cause is already listed
 		h.Add(problem.MetadataStale.New("this node's metadata may be stale, because it has lost contact with the active controller",
-			lifecycle.QuorumRemedy))
+			b.quorumRemedy()))
 	}
 	h.Add(problems.State(b.pools.State)...)
 	if b.replicas != nil {

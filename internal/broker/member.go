@@ -22,7 +22,7 @@ func (b *Broker) becomeMember(ctx context.Context, c *config.Broker) (err error)
 	}
 	recovered := b.recovery.Order() != nil
 	b.member, err = member.New(c, member.Options{
-		Env: b.env, Heap: b.pools.Heap, Channels: b.channels, Timings: b.timings, Read: b.admitting.Load, Verify: b.verifyPeer,
+		Env: b.env, Network: b.names, Heap: b.pools.Heap, Channels: b.channels, Timings: b.timings, Read: b.admitting.Load, Verify: b.verifyPeer,
 		HasMetadata:  func() bool { return recovered || metalog.HasMetadata(b.fs, c.MetadataLogDir()) },
 		NewClusterID: b.newClusterID, PresetID: b.presetID.RequiredBy != "", Fail: b.fail, Logger: b.logger, Started: &b.started,
 	})

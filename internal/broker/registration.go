@@ -66,10 +66,13 @@ func (b *Broker) register(ctx context.Context, c *config.Broker) error {
 	within, cancel := context.WithTimeout(ctx, c.Milliseconds("initial.broker.registration.timeout.ms"))
 	defer cancel()
 	waiting := time.AfterFunc(waitNotice, func() {
-		b.logger.Info("waiting to register with the active controller; " + lifecycle.QuorumRemedy)
+		b.logger.Info("waiting to register with the active controller; " + b.quorumRemedy())
 	})
 	epoch, err := b.registerAs(within, r)
 	waiting.Stop()
+	if p, failed := b.channels.ToControllers.LoginProblem(); err != nil && failed {
+		err = p.Err()
+	}
 	if err != nil {
 		return fmt.Errorf("broker registration with the controller failed: %w", err)
 	}

@@ -64,7 +64,7 @@ func (b *Broker) checkDirs(_ context.Context, c *config.Broker) (err error) {
 
 func (b *Broker) bind(ctx context.Context, c *config.Broker) error {
 	var err error
-	if b.listeners, err = hostenv.Listen(ctx, b.env.Network, c, false); err != nil {
+	if b.listeners, err = hostenv.Listen(ctx, b.names, c, false); err != nil {
 		return err
 	}
 	for _, l := range b.listeners {
@@ -74,7 +74,7 @@ func (b *Broker) bind(ctx context.Context, c *config.Broker) error {
 		hostenv.CloseAll(b.listeners) // already closed if the server was started
 		return nil
 	})
-	if b.registry, err = registrynode.Bind(ctx, c, b.process.Registry, b.env.Network, b.logger, &b.started); err != nil {
+	if b.registry, err = registrynode.Bind(ctx, c, b.process.Registry, b.names, b.logger, &b.started); err != nil {
 		return err
 	}
 	return b.bindWeb(ctx, c)
@@ -146,6 +146,11 @@ func (b *Broker) storeCluster(_ context.Context, c *config.Broker) error {
 		b.logger.Error("cannot write the cluster file, so a later startup may not notice a disk that is not mounted; "+
 			"let this user write to the file's directory, and restart the node", "err", err)
 	}
+	return nil
+}
+
+func (b *Broker) keepLastKnown(context.Context, *config.Broker) error {
+	b.known.Keep(b.fs, b.logger, &b.started)
 	return nil
 }
 

@@ -28,7 +28,7 @@ func (b *Broker) bindWeb(ctx context.Context, c *config.Broker) error {
 	if address == "" || err != nil {
 		return err
 	}
-	l, err := b.env.Network.Listen(ctx, "tcp", address)
+	l, err := b.names.Listen(ctx, "tcp", address)
 	if err != nil {
 		return fmt.Errorf("gregor.http.listener: %w", err)
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/channels"
 	"github.com/gregor-kafka/gregor/internal/broker/component"
 	"github.com/gregor-kafka/gregor/internal/broker/firstusers"
+	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
 	"github.com/gregor-kafka/gregor/internal/broker/problems"
 	"github.com/gregor-kafka/gregor/internal/buildinfo"
 	"github.com/gregor-kafka/gregor/internal/config"
@@ -195,6 +196,7 @@ func TestHealthBeforeLoad(t *testing.T) {
 	}
 	b := &Broker{logger: slog.New(slog.DiscardHandler), env: Env{}.Complete(), done: make(chan struct{}), cancelStartup: func() {}}
 	b.channels, b.firstUsers = channels.New(b.env, b.logger, &b.started), new(firstusers.Users)
+	b.names = hostenv.NewNames(b.env.Network, nil, b.logger)
 	for _, step := range []func(context.Context, *config.Broker) error{b.divideResources, b.observeDisks, b.checkDirs, b.bind, b.serveWeb, b.prepareRecovery, b.openLogDirs, b.serveSocket} {
 		if err := step(t.Context(), c); err != nil {
 			t.Fatal(err)

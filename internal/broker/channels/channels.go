@@ -1,7 +1,6 @@
 package channels
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,9 +19,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/security/sasl"
+	"github.com/gregor-kafka/gregor/internal/security/sasl/oauth"
 	"github.com/gregor-kafka/gregor/internal/security/sessions"
 	"github.com/gregor-kafka/gregor/internal/security/tlsconf"
-	"github.com/gregor-kafka/gregor/internal/support/periodic"
 	"github.com/gregor-kafka/gregor/internal/support/security"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
@@ -59,6 +58,10 @@ type Set struct {
 
 	RecordChanges audit.Recorder // must be set before gregor.http.listener serves requests
 
+	// These may be set before SetUp.
+	NodeNetwork hostenv.Network // for connections to other nodes
+	LastKnown   oauth.LastKnown
+
 	env     hostenv.Env
 	logger  *slog.Logger
 	started *component.Stack
@@ -77,7 +80,7 @@ type Set struct {
 
 // New returns a Set without channels. It registers what it starts with started.
 func New(env hostenv.Env, logger *slog.Logger, started *component.Stack) *Set {
-	return &Set{env: env, logger: logger, started: started}
+	return &Set{NodeNetwork: env.Network, env: env, logger: logger, started: started}
 }
 
 // All returns the channels. The caller must not change the slice.
@@ -138,10 +141,11 @@ func (cs *Set) addChannel(ctx context.Context, c *config.Broker, l config.Listen
 	if l.Protocol.TLS() {
 		o := tlsconf.Options{
 			Config: view, ReadFile: cs.env.ReadFile, SASL: l.Protocol.SASL(), ClientOnly: !listens,
-			InterBroker: l.Name == c.InterBrokerListener() && c.Mode().Clustered(),
+			InterBroker: l.Name == c.InterBrokerListener() && c.Mode().Clustered(), Controller: l.Controller,
 		}
 		if err = ch.load(o); err != nil && o.InterBroker && metalog.HasMetadata(cs.env.FileSystem(func() {}), c.MetadataLogDir()) {
 			o.Unchecked, ch.unvalidated = true, true // a dynamic config in the metadata may replace the stores
+			o.AnyDate = true
 			err = ch.load(o)
 		}
 	}
@@ -162,7 +166,7 @@ func (cs *Set) addChannel(ctx context.Context, c *config.Broker, l config.Listen
 }
 
 func (cs *Set) saslEnv(ch *Channel) sasl.Env {
-	return sasl.Env{ReadFile: cs.env.ReadFile, Dial: cs.env.Network.Dial, Logger: ch.logger, Java: cs.env.Java}
+	return sasl.Env{ReadFile: cs.env.ReadFile, Dial: cs.env.Network.Dial, Logger: ch.logger, Java: cs.env.Java, LastKnown: cs.LastKnown}
 }
 
 func (ch *Channel) load(o tlsconf.Options) error {
@@ -231,105 +235,6 @@ func (cs *Set) ListenerSecurity(listeners []hostenv.Listener, handler wire.Handl
 		}
 	}
 	return byName
-}
-
-// Check returns an error if a configuration could not be applied.
-func (cs *Set) Check(c *config.Broker) (err error) {
-	for _, ch := range cs.list {
-		if now := ch.TLS.Load(); now != nil && err == nil {
-			_, err = now.Reload(c.Channel(ch.Name))
-		}
-		if ch.SASL != nil && err == nil {
-			err = ch.SASL.Check(c.Channel(ch.Name))
-		}
-	}
-	return err
-}
-
-// Reconfigure applies a configuration to new connections, and rereads the store files. If c is nil, it keeps the
-// previous configuration.
-func (cs *Set) Reconfigure(c *config.Broker) {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	cs.mu.config = cmp.Or(c, cs.mu.config)
-	for _, ch := range cs.list {
-		view := cs.mu.config.Channel(ch.Name)
-		if ch.Security.Protocol.TLS() {
-			ch.reload(view, cs.mu.caughtUp)
-			ch.warnOfExpiry()
-		}
-		if c == nil {
-			continue
-		}
-		if ch.SASL != nil {
-			ch.reconfigureSASL(view)
-		}
-		if ch.dialer != nil {
-			ch.dialer.configure(view)
-		}
-	}
-}
-
-// Settle records that the last configuration is the cluster's current one, not an earlier state from the metadata log.
-// It fails if a listener is still using stores that fail validation.
-func (cs *Set) Settle() error {
-	cs.mu.Lock()
-	defer cs.mu.Unlock()
-	cs.mu.caughtUp = true
-	for _, ch := range cs.list {
-		if ch.unvalidated {
-			return fmt.Errorf("listener %s: %w", ch.Name, *ch.tlsFailure.Load())
-		}
-		ch.settled = ch.settled || ch.tlsFailure.Load() == nil
-	}
-	return nil
-}
-
-func (ch *Channel) reconfigureSASL(c config.Channel) {
-	if err := ch.SASL.Reconfigure(c); err != nil {
-		ch.logger.Error("cannot apply the new SASL configuration; keeping the previous one", "err", err)
-		ch.saslFailure.Store(&err)
-		return
-	}
-	ch.saslFailure.Store(nil)
-}
-
-func (ch *Channel) reload(c config.Channel, caughtUp bool) {
-	reload := ch.TLS.Load().Replace
-	if ch.settled {
-		reload = ch.TLS.Load().Reload
-	}
-	next, err := reload(c)
-	if err != nil {
-		if last := ch.tlsFailure.Swap(&err); last == nil || (*last).Error() != err.Error() {
-			ch.logger.Error("cannot reload the TLS certificates; keeping the previous ones", "err", err)
-		}
-		return
-	}
-	ch.tlsFailure.Store(nil)
-	ch.unvalidated, ch.settled = false, caughtUp
-	if old := ch.TLS.Swap(next); old != next {
-		for _, warning := range next.Warnings() {
-			if !slices.Contains(old.Warnings(), warning) {
-				ch.logger.Warn(warning)
-			}
-		}
-		ch.logger.Info("loaded new TLS certificates", "expires", next.NotAfter())
-	}
-}
-
-func (ch *Channel) warnOfExpiry() {
-	if end := ch.expiry(); !end.IsZero() && time.Until(end) < expiryNotice && time.Since(ch.warned) > 24*time.Hour {
-		ch.warned = time.Now()
-		ch.logger.Warn("the TLS certificate expires soon or has expired; clients reject an expired certificate", "expires", end, "remedy", "replace the key store, or the CA in the trust store if that is what expires; no restart is needed")
-	}
-}
-
-// watch periodically reloads the stores, to notice files that were replaced in place.
-func (cs *Set) watch(ctx context.Context) {
-	for periodic.Wait(ctx, StoresInterval) {
-		cs.Reconfigure(nil)
-	}
 }
 
 // Describe returns the channels for the metrics.

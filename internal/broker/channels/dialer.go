@@ -3,6 +3,7 @@ package channels
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
 	"sync/atomic"
@@ -26,6 +27,7 @@ type Dialer struct {
 
 	credentials atomic.Pointer[credentials] // nil without SASL
 	warned      atomic.Int64                // time of the last warning, in Unix seconds
+	failures    loginFailures
 }
 
 // credentials holds a SASL client mechanism, or the error that prevented creating it.
@@ -39,7 +41,7 @@ type credentials struct {
 
 // makeDialers sets up the dialers to brokers and to controllers.
 func (cs *Set) makeDialers(ctx context.Context, c *config.Broker) (err error) {
-	cs.ToBrokers.network, cs.ToControllers.network = cs.env.Network, cs.env.Network
+	cs.ToBrokers.network, cs.ToControllers.network = cs.NodeNetwork, cs.NodeNetwork
 	if !c.Mode().Clustered() {
 		return nil
 	}
@@ -100,13 +102,20 @@ func (d *Dialer) principal(c config.Channel) security.Principal {
 func (d *Dialer) Dial(ctx context.Context, address, name string) (net.Conn, error) {
 	socket, err := hostenv.DialNode(ctx, d.network, address)
 	if err != nil || d.channel == nil {
+		d.failures.observe(address, nil)
 		return socket, err
 	}
 	nc, err := d.authenticate(ctx, socket, name)
 	if err == nil {
+		d.failures.observe(address, nil)
 		return nc, nil
 	}
 	socket.Close()
+	// A connection that breaks or hangs says nothing about the credentials.
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	if untrusted || errors.Is(err, peer.ErrLogin) {
+		d.failures.observe(address, err)
+	}
 	if now, last := time.Now().Unix(), d.warned.Load(); ctx.Err() == nil && now-last >= 10 && d.warned.CompareAndSwap(last, now) {
 		d.channel.logger.Warn("TLS handshake or SASL authentication with another node failed", "address", address, "err", err)
 	}

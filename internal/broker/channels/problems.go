@@ -18,12 +18,26 @@ func (cs *Set) Problems() (list []problem.Problem) {
 				"because it would then fail to start or to connect to the other nodes; see docs/security.md"))
 		}
 		list = append(list, ch.validityProblems(time.Now())...)
+		list = append(list, ch.providerProblems()...)
 		if err := ch.saslFailure.Load(); err != nil {
 			cause := fmt.Sprintf("listener %s keeps its previous SASL configuration, because the new one cannot be applied: %s", ch.Name, human.ErrorLine(*err))
 			list = append(list, problem.ReloadFailed.New(cause, "correct the configuration before this node restarts"))
 		}
 	}
 	return list
+}
+
+func (ch *Channel) providerProblems() []problem.Problem {
+	if ch.SASL == nil {
+		return nil
+	}
+	err := ch.SASL.ProviderFailure()
+	if err == nil {
+		return nil
+	}
+	cause := fmt.Sprintf("listener %s verifies tokens with the last known signing keys, because they cannot be refreshed: %s",
+		ch.Name, human.ErrorLine(err))
+	return []problem.Problem{problem.SigningKeysStale.New(cause, "check the identity provider and the network")}
 }
 
 func (ch *Channel) validityProblems(now time.Time) (list []problem.Problem) {

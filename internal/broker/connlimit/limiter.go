@@ -21,6 +21,9 @@ import (
 // lookupTimeout limits one round of DNS lookups.
 const lookupTimeout = 5 * time.Second
 
+// retryInterval is the time between two rounds while DNS fails.
+const retryInterval = 30 * time.Second
+
 // A Limiter applies connection limits. Changes arrive on the goroutine that applies metadata, which must not
 // wait for DNS. Host names are therefore resolved on a separate goroutine, and a host keeps its previous addresses
 // until that has finished.
@@ -51,8 +54,8 @@ func New(server *wire.Server, network hostenv.Network, descriptors int, quotas *
 func (l *Limiter) Start(c *config.Broker, started *component.Stack) {
 	l.Set(c)
 	<-l.wake
-	l.resolve(context.Background())
-	started.Background("connection limiter", l.run)
+	retry := l.resolve(context.Background())
+	started.Background("connection limiter", func(ctx context.Context) { l.run(ctx, retry) })
 }
 
 // Differ reports whether two configurations have different limits.
@@ -96,19 +99,21 @@ func (l *Limiter) Set(c *config.Broker) {
 // ScheduleLookup makes the goroutine resolve the host names again.
 func (l *Limiter) ScheduleLookup() { component.Signal(l.wake) }
 
-func (l *Limiter) run(ctx context.Context) {
+func (l *Limiter) run(ctx context.Context, retry <-chan time.Time) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-l.wake:
-			l.resolve(ctx)
+		case <-retry:
 		}
+		retry = l.resolve(ctx)
 	}
 }
 
-// resolve looks up the addresses of all hosts. A host that cannot be resolved loses its own limit.
-func (l *Limiter) resolve(ctx context.Context) {
+// resolve looks up the addresses of all hosts. A host that cannot be resolved loses its own limit. If DNS has
+// failed, retry fires when it is time for the next attempt.
+func (l *Limiter) resolve(ctx context.Context) (retry <-chan time.Time) {
 	l.mu.Lock()
 	c := l.mu.config
 	l.mu.Unlock()
@@ -123,6 +128,9 @@ func (l *Limiter) resolve(ctx context.Context) {
 		if err != nil {
 			l.logger.Warn("cannot resolve a host in max.connections.per.ip.overrides or in a quota; ignoring its limit", "host", host, "err", err)
 		}
+		if hostenv.IsDNSFailure(err) {
+			retry = time.After(retryInterval)
+		}
 		found[host] = addrs
 	}
 	l.mu.Lock()
@@ -131,6 +139,7 @@ func (l *Limiter) resolve(ctx context.Context) {
 		l.mu.addrs = found
 		l.applyLocked()
 	}
+	return retry
 }
 
 func (l *Limiter) applyLocked() {

@@ -57,7 +57,7 @@ func TestLimitsDoNotWaitForDNS(t *testing.T) {
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		var ended sync.WaitGroup
-		ended.Go(func() { l.run(ctx) })
+		ended.Go(func() { l.run(ctx, nil) })
 		defer ended.Wait()
 		defer cancel()
 		one, two := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")

@@ -29,43 +29,40 @@ func (hostNetwork) LookupCNAME(ctx context.Context, host string) (string, error)
 	return net.DefaultResolver.LookupCNAME(ctx, host)
 }
 
-// machineName returns the name that a listener without a host advertises. It is the canonical name if the network can
-// look that up, because other machines may be unable to resolve the short one.
-func machineName(ctx context.Context, network Network) (string, error) {
-	name, err := network.Name()
-	if r, ok := network.(nameResolver); ok && err == nil {
-		name = canonicalName(ctx, r, name)
-	}
-	return name, err
-}
-
 // canonicalName returns the fully qualified name of a host, as Java's getCanonicalHostName does: the name that its
 // address maps back to, if that name resolves to the same address. Unlike Java it never returns "localhost" or a bare
 // address. Without such a name it returns the host's canonical name in /etc/hosts or DNS, and otherwise host itself.
-func canonicalName(ctx context.Context, r nameResolver, host string) string {
+//
+// answered is false if DNS has failed, so that the name may differ from the usual one.
+func canonicalName(ctx context.Context, r nameResolver, host string) (name string, answered bool) {
 	ctx, cancel := context.WithTimeout(ctx, canonicalNameTimeout)
 	defer cancel()
 	addrs, err := lookupAddresses(ctx, r, host)
 	if err != nil {
-		return host
+		return host, !IsDNSFailure(err)
 	}
+	answered = true
 	for _, addr := range addrs {
-		names, _ := r.LookupAddr(ctx, addr.String())
+		names, err := r.LookupAddr(ctx, addr.String())
+		answered = answered && !IsDNSFailure(err)
 		for _, name := range names {
 			name = strings.TrimSuffix(name, ".")
 			// Unrelated names often share a loopback address.
 			if isLocalhost(name) || addr.IsLoopback() && !strings.HasPrefix(strings.ToLower(name), strings.ToLower(host)+".") {
 				continue
 			}
-			if back, _ := lookupAddresses(ctx, r, name); slices.Contains(back, addr) {
-				return name
+			back, err := lookupAddresses(ctx, r, name)
+			if slices.Contains(back, addr) {
+				return name, answered
 			}
+			answered = answered && !IsDNSFailure(err)
 		}
 	}
-	if name, err := r.LookupCNAME(ctx, host); err == nil && name != "" && !isLocalhost(name) {
-		return strings.TrimSuffix(name, ".")
+	name, err = r.LookupCNAME(ctx, host)
+	if err == nil && name != "" && !isLocalhost(name) {
+		return strings.TrimSuffix(name, "."), answered
 	}
-	return host
+	return host, answered && !IsDNSFailure(err)
 }
 
 // lookupAddresses returns the addresses of a host with those of IPv4 first, as Java orders them.

@@ -50,7 +50,7 @@ func (h hostsFile) LookupCNAME(_ context.Context, host string) (string, error) {
 func TestCanonicalName(t *testing.T) {
 	f := func(want string, hosts ...string) {
 		t.Helper()
-		if got := canonicalName(t.Context(), hostsFile(hosts), "kafka-0"); got != want {
+		if got, _ := canonicalName(t.Context(), hostsFile(hosts), "kafka-0"); got != want {
 			t.Errorf("%q: got %s, want %s", hosts, got, want)
 		}
 	}
@@ -76,7 +76,7 @@ func (silentDNS) LookupAddr(ctx context.Context, _ string) ([]string, error) {
 func TestCanonicalNameDoesNotHang(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		start := time.Now()
-		got := canonicalName(t.Context(), silentDNS{hostsFile{"10.0.0.1 kafka-0", "10.0.0.2 kafka-0"}}, "kafka-0")
+		got, _ := canonicalName(t.Context(), silentDNS{hostsFile{"10.0.0.1 kafka-0", "10.0.0.2 kafka-0"}}, "kafka-0")
 		if waited := time.Since(start); got != "kafka-0" || waited != canonicalNameTimeout {
 			t.Errorf("got %s after %v", got, waited)
 		}

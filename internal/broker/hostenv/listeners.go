@@ -27,7 +27,7 @@ func Listen(ctx context.Context, network Network, c *config.Broker, controllers 
 		return nil, err
 	}
 	var bound []Listener
-	name := sync.OnceValues(func() (string, error) { return machineName(ctx, network) })
+	name := sync.OnceValues(network.Name)
 	for _, l := range configured {
 		if l.Controller != controllers {
 			continue

@@ -19,7 +19,7 @@ import (
 // need to know whether this node is new in order to bootstrap a cluster. handler must pass the requests that it does not
 // serve itself to m.
 func (m *Member) Bind(ctx context.Context, c *config.Broker, pools *budget.Pools, handler wire.Handler) (err error) {
-	if m.Sockets, err = hostenv.Listen(ctx, m.opts.Env.Network, c, true); err != nil {
+	if m.Sockets, err = hostenv.Listen(ctx, m.opts.Network, c, true); err != nil {
 		return err
 	}
 	for _, l := range m.Sockets {

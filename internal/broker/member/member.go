@@ -31,6 +31,7 @@ import (
 type Options struct {
 	Heap     func() int64 // returns the current heap limit, or 0
 	Env      hostenv.Env
+	Network  hostenv.Network // for the controller listeners
 	Channels *channels.Set
 	Timings  lifecycle.Timings
 

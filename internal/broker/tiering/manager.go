@@ -36,6 +36,9 @@ func (ts *Tier) StartManager(context.Context, *config.Broker) error {
 	}
 	m := ts.Manager
 	m.Start()
+	if ts.failedProbe { // health reports the failure even if no topic needs the store yet
+		m.StoreFailed()
+	}
 	ts.opts.Started.OnStop("tiered storage", func(context.Context) error {
 		m.Close()
 		return nil

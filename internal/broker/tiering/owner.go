@@ -21,7 +21,7 @@ func (ts *Tier) makeGate(c *config.Broker, ungated *remote.Storage) {
 	t := c.Tier()
 	ts.Gate = owner.NewGate(owner.Options{
 		NodeID: ts.opts.Logs.NodeID(), Catalog: ts.catalog, Storage: ungated, URL: t.URL, Folder: t.IsFolder(), Logger: ts.opts.Logger,
-		Cluster: gateCluster{ts, filepath.Join(c.MetadataLogDir(), checkpoint.TierUsed), t.Metadata.Partitions},
+		Cluster: gateCluster{ts, usedTierPath(c), t.Metadata.Partitions},
 	})
 }
 
@@ -78,6 +78,10 @@ type usedTier struct {
 	Rival      bool   `json:"rival,omitempty"`
 }
 
+func usedTierPath(c *config.Broker) string {
+	return filepath.Join(c.MetadataLogDir(), checkpoint.TierUsed)
+}
+
 // used returns the zero value if the file is missing or unreadable. The catalog's segments then identify the tier.
 func (c gateCluster) used() (u usedTier) {
 	text, err := vfs.ReadFile(c.ts.opts.FS, c.file, 1<<16)
@@ -93,6 +97,7 @@ func (c gateCluster) RemembersTier(id owner.Identity) bool {
 }
 
 func (c gateCluster) RememberTier(id owner.Identity) {
+	c.ts.rememberWorking() // the probe at the startup may have failed
 	c.store(usedTier{History: id.History, Generation: id.Generation.String()})
 }
 

@@ -13,16 +13,20 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/budget"
 	"github.com/gregor-kafka/gregor/internal/broker/component"
 	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
+	"github.com/gregor-kafka/gregor/internal/broker/lastknown"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/storage/objectstore"
 	storeconnect "github.com/gregor-kafka/gregor/internal/storage/objectstore/connect"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // Connect opens the object store, if there is one, and tests its settings before anything is written to the log
-// directories. A store that is merely unavailable does not prevent the startup. If the settings are wrong but
-// optional, it returns a configuration without tiered storage.
-func Connect(ctx context.Context, c *config.Broker, env hostenv.Env, logger *slog.Logger, started *component.Stack) (*Tier, *config.Broker, error) {
+// directories. A store that is merely unavailable does not prevent the startup, and neither does one that has worked
+// before. If the settings are wrong but optional, it returns a configuration without tiered storage.
+func Connect(
+	ctx context.Context, c *config.Broker, env hostenv.Env, known *lastknown.File, logger *slog.Logger, started *component.Stack,
+) (*Tier, *config.Broker, error) {
 	t := c.Tier()
 	if t == nil || !c.IsBroker() {
 		return nil, c, nil
@@ -32,10 +36,11 @@ func Connect(ctx context.Context, c *config.Broker, env hostenv.Env, logger *slo
 		return nil, nil, fmt.Errorf("gregor.copy.name=%s: the tier %s may be that of the original, whose records this copy could delete; "+
 			"copy the tier to a folder, bucket or prefix whose name ends with %[1]q, and configure that", name, t.URL)
 	}
-	store, err := probedStore(ctx, t, c.Int("node.id"), env, logger, started)
+	ts := &Tier{url: t.URL, known: known}
+	err := ts.open(ctx, c, env, logger, started)
 	switch {
 	case err == nil:
-		return &Tier{url: t.URL, objects: store}, c, nil
+		return ts, c, nil
 	case !t.Optional || ctx.Err() != nil:
 		return nil, nil, err
 	}
@@ -43,26 +48,50 @@ func Connect(ctx context.Context, c *config.Broker, env hostenv.Env, logger *slo
 	return nil, c.WithoutTier(err), nil
 }
 
-func probedStore(ctx context.Context, t *config.Tier, node int, env hostenv.Env, logger *slog.Logger, started *component.Stack) (objectstore.Store, error) {
+func (ts *Tier) open(ctx context.Context, c *config.Broker, env hostenv.Env, logger *slog.Logger, started *component.Stack) error {
+	t := c.Tier()
 	if _, err := storageOptions(t, env); err != nil || env.TierStore != nil {
-		return env.TierStore, err
+		ts.objects = env.TierStore
+		return err
 	}
 	store, err := storeconnect.Open(t, storeconnect.Env{FS: env.TierFileSystem(), Dial: env.Network.Dial, ReadFile: env.ReadFile})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	err = storeconnect.Probe(ctx, store, t, strconv.Itoa(node))
-	if _, wrong := errors.AsType[*storeconnect.SettingError](err); wrong || ctx.Err() != nil {
+	err = storeconnect.Probe(ctx, store, t, strconv.Itoa(c.Int("node.id")))
+	// A store also refuses requests for reasons that arise later, such as an expired token or a full bucket.
+	_, refused := errors.AsType[*storeconnect.SettingError](err)
+	isWrongSetting := refused && !ts.hasWorked(env.FileSystem(func() {}), c)
+	switch {
+	case isWrongSetting, ctx.Err() != nil:
 		objectstore.Close(store)
-		return nil, cmp.Or(ctx.Err(), err)
-	} else if err != nil {
+		return cmp.Or(ctx.Err(), err)
+	case err != nil:
+		ts.failedProbe = true
 		logger.Warn("the object store is unavailable; records stay on the local disks until it is back", "store", t.URL, "err", err)
+	default:
+		ts.rememberWorking()
 	}
+	ts.objects = store
 	started.OnStop("object store", func(context.Context) error {
 		objectstore.Close(store)
 		return nil
 	})
-	return store, nil
+	return nil
+}
+
+const workingStore = "object store that has worked"
+
+func (ts *Tier) rememberWorking() { ts.known.Remember(workingStore, ts.url) }
+
+// hasWorked reports whether this node's directories have been used with the store. If they do not say with which store,
+// it is enough that they have had one.
+func (ts *Tier) hasWorked(fsys vfs.FS, c *config.Broker) bool {
+	if last := ts.known.Answer(workingStore); last != "" {
+		return last == ts.url
+	}
+	_, err := fsys.Stat(usedTierPath(c))
+	return err == nil
 }
 
 // storageOptions returns the format of the objects and the sizes of the cache. It reads the encryption keys.

@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/component"
 	"github.com/gregor-kafka/gregor/internal/broker/coordinators"
 	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
+	"github.com/gregor-kafka/gregor/internal/broker/lastknown"
 	"github.com/gregor-kafka/gregor/internal/broker/lifecycle"
 	"github.com/gregor-kafka/gregor/internal/broker/settings"
 	"github.com/gregor-kafka/gregor/internal/config"
@@ -58,7 +59,9 @@ type Options struct {
 type Tier struct {
 	url          string
 	objects      objectstore.Store
-	readOnly     bool // see ConnectReadOnly
+	known        *lastknown.File // nil if readOnly
+	failedProbe  bool            // at the startup
+	readOnly     bool            // see ConnectReadOnly
 	opts         Options
 	replicas     *replica.Manager
 	coordinators *coordinators.Set

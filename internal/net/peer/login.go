@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"time"
@@ -14,6 +15,14 @@ import (
 
 // loginResponseMax limits the size of responses before authentication has completed.
 const loginResponseMax = 512 << 10
+
+// ErrLogin matches the errors of Authenticate that concern the credentials, and not the connection.
+var ErrLogin = errors.New("login failed")
+
+// A loginError matches ErrLogin, without changing the text.
+type loginError struct{ error }
+
+func (e loginError) Unwrap() []error { return []error{ErrLogin, e.error} }
 
 // A session is a connection whose SASL session expires (KIP-368). A Client reconnects instead of re-authenticating,
 // which loses nothing because it has only one request in flight.
@@ -44,21 +53,25 @@ func (c *Client) login(ctx context.Context, address string, mechanism sasl.Mecha
 		return 0, err
 	}
 	if result := resp.(*kmsg.SASLHandshakeResponse); result.ErrorCode != 0 {
-		return 0, fmt.Errorf("the remote node rejected the SASL mechanism; it supports %q", result.SupportedMechanisms)
+		return 0, loginError{fmt.Errorf("the remote node rejected the SASL mechanism; it supports %q", result.SupportedMechanisms)}
 	}
 	exchange, token, err := mechanism.Authenticate(ctx, address)
 	for done := false; err == nil && (!done || len(token) > 0); {
 		if resp, err = c.roundTrip(ctx, &kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: token}); err != nil {
-			break
+			return 0, err
 		}
 		result := resp.(*kmsg.SASLAuthenticateResponse)
 		if result.ErrorCode != 0 {
-			return 0, fmt.Errorf("the remote node rejected the authentication: %q", *cmp.Or(result.ErrorMessage, new("no reason given")))
+			reason := *cmp.Or(result.ErrorMessage, new("no reason given"))
+			return 0, loginError{fmt.Errorf("the remote node rejected the authentication: %q", reason)}
 		}
 		lifetime, token = time.Duration(result.SessionLifetimeMillis)*time.Millisecond, nil
 		if !done {
 			done, token, err = exchange.Challenge(result.SASLAuthBytes)
 		}
 	}
-	return lifetime, err
+	if err != nil { // the mechanism has no token, or does not accept the other node's
+		return 0, loginError{err}
+	}
+	return lifetime, nil
 }

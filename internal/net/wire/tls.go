@@ -24,6 +24,7 @@ type transport struct {
 	drained bool  // the last read emptied the socket
 	bulk    bool  // tlsBulkBytes are charged
 	first   [4]byte
+	last    lastBytes // of the handshake
 
 	// mu is needed because crypto/tls also writes while it reads, for alerts and key updates.
 	mu struct {
@@ -42,7 +43,7 @@ func (c *Conn) handshake(t *transport) error {
 	t.endTurn()
 	t.turns = nil
 	if err != nil {
-		return err
+		return explainHandshake(err, t.last)
 	}
 	c.stream, c.tls = stream, t
 	if !c.security.Protocol.SASL() {
@@ -93,6 +94,7 @@ func (t *transport) Read(p []byte) (int, error) {
 	if t.pending != nil && err == nil {
 		t.pending.add(n)
 		if t.turns != nil {
+			t.last.add(p[:n])
 			err = t.takeTurn()
 		}
 	}

@@ -98,7 +98,7 @@ func verifyLeaf(dir, name string, text []byte) (*x509.Certificate, error) {
 // write.
 func authorityIn(dir string) (*CA, []file, error) {
 	certPath, keyPath := filepath.Join(dir, CAFile), filepath.Join(dir, CAKeyFile)
-	if _, err := os.Stat(certPath); errors.Is(err, fs.ErrNotExist) {
+	if !HasCA(dir) {
 		ca, err := NewCA("gregor trial authority")
 		if err != nil {
 			return nil, nil, err
@@ -107,6 +107,12 @@ func authorityIn(dir string) (*CA, []file, error) {
 	}
 	ca, err := LoadCA(dir)
 	return ca, nil, err
+}
+
+// HasCA reports whether Write would use an existing CA in a directory.
+func HasCA(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, CAFile))
+	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // LoadCA reads the CA in a certificate directory.

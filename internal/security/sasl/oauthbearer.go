@@ -43,7 +43,7 @@ func oauthClasses() classes {
 // oauthOptions returns the OAuth options from the static values of c. Dynamic values are ignored.
 func oauthOptions(c config.Channel, w Env, entryRequired bool) (oauth.Options, error) {
 	e, err := w.entryOf(c.Static(), oauthName, entryRequired)
-	return oauth.Options{Config: c.Static(), Entry: e, ReadFile: w.ReadFile, Dial: w.Dial, Logger: w.log()}, err
+	return oauth.Options{Config: c.Static(), Entry: e, ReadFile: w.ReadFile, Dial: w.Dial, Logger: w.log(), LastKnown: w.LastKnown}, err
 }
 
 // checkStaticOptions rejects a dynamic JAAS entry that would change which tokens or servers the broker trusts.

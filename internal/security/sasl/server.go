@@ -25,6 +25,8 @@ type Env struct {
 	Dial     func(ctx context.Context, network, address string) (net.Conn, error) // for HTTP and KDCs
 	Logger   *slog.Logger                                                         // nil discards messages
 	Java     *jaas.Runtime                                                        // can name a JAAS file and krb5.conf; may be nil
+
+	LastKnown oauth.LastKnown // may be nil
 }
 
 func (w Env) log() *slog.Logger { return cmp.Or(w.Logger, slog.New(slog.DiscardHandler)) }
@@ -122,6 +124,14 @@ func (s *Server) enable(ctx context.Context, mechanism string, o Options) (err e
 
 // Mechanisms returns the enabled mechanisms. The caller must not modify the slice.
 func (s *Server) Mechanisms() []string { return s.mechanisms }
+
+// ProviderFailure returns why the signing keys of OAUTHBEARER may be out of date, or nil.
+func (s *Server) ProviderFailure() error {
+	if s.validator == nil {
+		return nil
+	}
+	return s.validator.ProviderFailure()
+}
 
 // Begin starts an authentication. It returns nil if the mechanism is not enabled.
 func (s *Server) Begin(mechanism string) Exchange {

@@ -22,6 +22,8 @@ type Options struct {
 	SASL        bool // the listener is SASL_SSL, so ssl.client.auth applies only with the listener's prefix
 	InterBroker bool // brokers connect to each other with this Context, so it must accept its own certificate
 	Unchecked   bool // postpones the InterBroker check until Replace, which may bring other stores
+	Controller  bool // nodes connect to the controllers with this Context
+	AnyDate     bool // the InterBroker check of a startup passes if a certificate is not valid now
 	ClientOnly  bool // no keystore is required
 }
 
@@ -76,10 +78,28 @@ func (c *Context) build() error {
 		}
 	}
 	c.setLastCA()
-	if c.options.InterBroker && !c.options.Unchecked && c.keys.isSet() {
-		if err := checkHandshake(c, c); err != nil {
-			return fmt.Errorf("%s: brokers with these settings could not connect to each other over TLS: %w", c.keys.name, err)
-		}
+	needsCheck := c.options.InterBroker && !c.options.Unchecked && c.keys.isSet()
+	// A node that has run with these stores would have kept running, and loads a renewal without a restart.
+	isExcused := c.options.AnyDate && c.checkDates(time.Now()) != nil
+	if !needsCheck || isExcused {
+		return nil
+	}
+	if err := checkHandshake(c, c); err != nil {
+		return fmt.Errorf("%s: brokers with these settings could not connect to each other over TLS: %w", c.keys.name, err)
+	}
+	return nil
+}
+
+// checkDates returns an error if the keystore's certificates or the CA of the peers are not valid at a time.
+func (c *Context) checkDates(now time.Time) error {
+	at := func(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+	switch {
+	case now.Before(c.notBefore):
+		return fmt.Errorf("the certificate is not valid before %s", at(c.notBefore))
+	case c.keys.isSet() && now.After(c.notAfter):
+		return fmt.Errorf("the certificate expired at %s", at(c.notAfter))
+	case c.lastCA != nil && now.After(c.lastCA.NotAfter):
+		return fmt.Errorf("the CA %q expired at %s", c.lastCA.Subject, at(c.lastCA.NotAfter))
 	}
 	return nil
 }

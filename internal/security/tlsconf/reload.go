@@ -6,9 +6,11 @@ import (
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
 )
@@ -20,7 +22,7 @@ func (c *Context) Reload(cfg config.Channel) (*Context, error) {
 		return nil, err
 	}
 	o := c.options
-	o.Config = cfg
+	o.Config, o.AnyDate = cfg, false
 	next, err := read(o)
 	if err != nil {
 		return nil, err
@@ -28,16 +30,51 @@ func (c *Context) Reload(cfg config.Channel) (*Context, error) {
 	if next.keys.equal(c.keys) && next.trust.equal(c.trust) {
 		return c, nil
 	}
-	if err := cmp.Or(checkKept("keystore", c.keys, next.keys), checkKept("truststore", c.trust, next.trust)); err != nil {
-		return nil, err
-	}
-	if err := next.build(); err != nil {
-		return nil, err
-	}
-	if err := cmp.Or(c.checkNames(next), c.checkPeers(next)); err != nil {
-		return nil, fmt.Errorf("%s: %w", next.keys.name, err)
+	if err := c.buildSuccessor(next); err != nil {
+		return nil, &rejection{err, c.changedStores(next)}
 	}
 	return next, nil
+}
+
+func (c *Context) buildSuccessor(next *Context) error {
+	if err := cmp.Or(checkKept("keystore", c.keys, next.keys), checkKept("truststore", c.trust, next.trust)); err != nil {
+		return err
+	}
+	if err := next.build(); err != nil {
+		return err
+	}
+	if err := cmp.Or(c.checkNames(next), c.checkPeers(next), c.checkRenewal(next)); err != nil {
+		return fmt.Errorf("%s: %w", next.keys.name, err)
+	}
+	return nil
+}
+
+// A rejection is an error of Reload that concerns the contents of the new stores.
+type rejection struct {
+	error
+	stores []source
+}
+
+func (r *rejection) Unwrap() error { return r.error }
+
+// changedStores returns the stores of next that differ from those of c.
+func (c *Context) changedStores(next *Context) (changed []source) {
+	if !next.keys.equal(c.keys) {
+		changed = append(changed, next.keys)
+	}
+	if !next.trust.equal(c.trust) {
+		changed = append(changed, next.trust)
+	}
+	return changed
+}
+
+// WouldLoadRejected reports whether the step from c to next loads a store for which another Context's Reload has
+// returned err.
+func (c *Context) WouldLoadRejected(next *Context, err error) bool {
+	r, ok := errors.AsType[*rejection](err)
+	return ok && slices.ContainsFunc(c.changedStores(next), func(s source) bool {
+		return slices.ContainsFunc(r.stores, s.sameContents)
+	})
 }
 
 // Replace is like Reload, but for node startup. It does not check that cfg is compatible with c, because c may be many
@@ -129,11 +166,42 @@ func altNames(c *x509.Certificate) []string {
 // checkPeers checks that this broker could still connect to and from brokers that use the old stores. It skips the
 // check if the old stores no longer work, for example because they have expired.
 func (c *Context) checkPeers(next *Context) error {
-	if !c.options.InterBroker || checkHandshake(c, c) != nil {
+	betweenNodes := c.options.InterBroker || c.options.Controller
+	if !betweenNodes || checkHandshake(c, c) != nil {
 		return nil
 	}
 	if err := cmp.Or(checkHandshake(c, next), checkHandshake(next, c)); err != nil {
 		return fmt.Errorf("brokers with the old and the new stores could not connect to each other (add the new CA to every truststore first, then replace the keystores): %w", err)
 	}
 	return nil
+}
+
+// checkRenewal checks that a keystore that was replaced in its place is not worse than the old one. Kafka does not load
+// such a file by itself, so nobody has asked for the change. A keystore at a new location is the operator's choice.
+func (c *Context) checkRenewal(next *Context) error {
+	replacedInPlace := next.keys.isFile && next.keys.name == c.keys.name && !next.keys.equal(c.keys)
+	if !replacedInPlace {
+		return nil
+	}
+	now := time.Now()
+	if err := next.checkDates(now); err != nil && c.checkDates(now) == nil {
+		return err
+	}
+	// The clients' trust stores are unknown. If the node's own has accepted the old certificate, theirs are probably the same.
+	if c.trustsOwnIssuer() && !next.trustsOwnIssuer() {
+		return errors.New("the new certificate is signed by a CA that the truststore lacks " +
+			"(add the new CA to every truststore first, then replace the keystores)")
+	}
+	return nil
+}
+
+// trustsOwnIssuer reports whether the truststore has the CA of the keystore's first certificate, whatever their dates.
+func (c *Context) trustsOwnIssuer() bool {
+	if !c.keys.isSet() {
+		return false
+	}
+	chain := c.chains[:len(c.server.Certificates[0].Certificate)]
+	return slices.ContainsFunc(chain, func(cert *x509.Certificate) bool {
+		return slices.ContainsFunc(c.trusted, func(ca *x509.Certificate) bool { return isSignedBy(cert, ca) })
+	})
 }

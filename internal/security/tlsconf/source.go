@@ -16,7 +16,7 @@ const storeSizeMax = 16 << 20
 // A source holds the unparsed contents and the passwords of a store. The zero value means that no store is configured.
 type source struct {
 	name                        string // configuration key and file name, for messages
-	pem, forKeys                bool
+	pem, forKeys, isFile        bool
 	data, password, keyPassword security.Secret
 	roundsMax                   int // replaces the constant of that name if it is not 0
 }
@@ -24,7 +24,12 @@ type source struct {
 func (s source) isSet() bool { return s.name != "" }
 
 func (s source) equal(o source) bool {
-	return s.name == o.name && s.pem == o.pem && s.data.Reveal() == o.data.Reveal() &&
+	return s.name == o.name && s.sameContents(o)
+}
+
+// sameContents reports whether two stores are the same, even if their keys or paths differ.
+func (s source) sameContents(o source) bool {
+	return s.pem == o.pem && s.data.Reveal() == o.data.Reveal() &&
 		s.password.Reveal() == o.password.Reveal() && s.keyPassword.Reveal() == o.keyPassword.Reveal()
 }
 
@@ -96,6 +101,7 @@ func (s source) withFile(o Options, typeKey, locationKey string) (source, error)
 		return source{}, invalidValue(o.Config, typeKey, "PEM, PKCS12 or JKS")
 	}
 	s.name = o.Config.Name(locationKey) + "=" + path
+	s.isFile = true
 	data, err := o.ReadFile(path)
 	if err != nil && s.pem && s.forKeys {
 		data, err = readKeyDirectory(o, path, err)

@@ -14,6 +14,7 @@ const (
 	DiskProbe         = "gregor-disk-probe"
 	Diverged          = "gregor-diverged"
 	Journal           = "gregor-journal"
+	LastKnown         = "gregor-last-known"
 	LeftAlone         = "gregor-left-alone"
 	LogStarts         = "gregor-log-starts"
 	Losses            = "gregor-losses"
@@ -97,6 +98,7 @@ var OwnFiles = []OwnFile{
 	{Truncations, InLogDir, State, Text, "upper limits for checkpoint entries; exists for a few seconds while many logs are truncated"},
 
 	{Diverged, InMetadataDir, State, Text, "why the node has stopped; the next startup removes it and waits for a recovery"},
+	{LastKnown, InMetadataDir, Cache, Text, "JSON: the last answers of DNS, the identity provider and the object store, with which the node starts while they fail"},
 	{RecoveryOrder, InMetadataDir, State, Secret, "JSON: the snapshot with which the next startup replaces the metadata log"},
 	{RemoteLogSnapshot, InMetadataDir, Cache, Binary, "a snapshot of the replayed remote log metadata; used only if it matches the topic"},
 	{Restore, InMetadataDir, State, Text, "JSON: whether the restore that wrote the directory has completed, and its tiers"},

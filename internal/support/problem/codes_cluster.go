@@ -286,4 +286,20 @@ var (
 	// What to do: Correct the files or settings before the node restarts, because it would then fail to start or to
 	// connect. A new certificate must have the same subject and all of the old host names.
 	ReloadFailed = define("reload-failed", Security, Warning)
+
+	// The signing keys of OAUTHBEARER cannot be refreshed. The node keeps the last ones that it has read, so it rejects
+	// tokens that are signed with a new key, and accepts those of a key that has been revoked since.
+	//
+	// By itself: It ends when the identity provider responds again.
+	//
+	// What to do: Check the provider, the network and `sasl.oauthbearer.jwks.endpoint.url`.
+	SigningKeysStale = define("signing-keys-stale", Security, Warning)
+
+	// This node reaches another one, but cannot log in: its password or token is rejected, it cannot obtain one, or one
+	// of the nodes does not accept the other's certificate. It then cannot join the cluster, or cannot replicate.
+	//
+	// By itself: It ends with the next successful login.
+	//
+	// What to do: Compare the [settings between nodes](security.md#security-between-nodes) on both sides.
+	NodeLoginFailed = define("node-login-failed", Security, Warning)
 )

@@ -38,6 +38,14 @@ type Options struct {
 	ReadFile func(path string) ([]byte, error)
 	Dial     func(ctx context.Context, network, address string) (net.Conn, error)
 	Logger   *slog.Logger
+	// LastKnown, if not nil, lets a Validator start with the previous JWKS of a provider that fails.
+	LastKnown LastKnown
+}
+
+// LastKnown keeps the answers of the identity provider across restarts. It must be safe for concurrent use.
+type LastKnown interface {
+	Answer(question string) string // "" if there is none
+	Remember(question, answer string)
 }
 
 // An endpoint is a URL of the identity provider, or a file.

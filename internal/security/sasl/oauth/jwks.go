@@ -2,6 +2,7 @@ package oauth
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -19,6 +20,8 @@ const (
 	missingCountMax    = 16
 	kidSizeMax         = 1000
 	warningCountMax    = 16 // skipped keys that are logged
+	// startupPatience is how long a startup waits for a provider whose previous keys it has.
+	startupPatience = 3 * time.Second
 )
 
 // A keySet caches the JWKS of one URL and refreshes it in one goroutine. (Kafka class RefreshingHttpsJwks.)
@@ -33,7 +36,7 @@ type keySet struct {
 		sync.Mutex
 		keys      []jose.JSONWebKey
 		skipped   []skippedKey
-		failing   bool          // the last refresh failed, so authentications do not wait for the next one
+		failure   error         // of the last refresh; authentications then do not wait for the next one
 		refreshed chan struct{} // closed when the next refresh to start has finished
 		missing   []missingKid  // oldest first
 	}
@@ -51,12 +54,52 @@ func openKeySet(ctx context.Context, o Options) (*keySet, error) {
 	}
 	s := &keySet{endpoint: e, wanted: make(chan struct{}, 1), ended: make(chan struct{})}
 	s.mu.refreshed = make(chan struct{})
-	if err := s.store(e.readWithRetry(ctx, nil)); err != nil {
+	if err := s.load(ctx); err != nil {
 		return nil, err
 	}
 	ctx, s.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	go s.run(ctx, o.Config.Milliseconds("sasl.oauthbearer.jwks.endpoint.refresh.ms"))
 	return s, nil
+}
+
+// load obtains the first keys. The provider is asked even if its previous keys are known, because it may have revoked one.
+func (s *keySet) load(ctx context.Context) error {
+	var previous string
+	if s.remembers() {
+		previous = s.LastKnown.Answer(s.question())
+	}
+	keys, skipped, hasPrevious := parseKeys([]byte(previous))
+	if !hasPrevious {
+		return s.store(s.readWithRetry(ctx, nil))
+	}
+	s.mu.keys, s.mu.skipped = keys, skipped // no other goroutine has s yet
+	limited, cancel := context.WithTimeout(ctx, startupPatience)
+	defer cancel()
+	if err := s.store(s.read(limited, nil)); err != nil {
+		s.warnOfFailure(ctx, err)
+	}
+	return ctx.Err()
+}
+
+// remembers reports whether the keys outlast a restart. A file that cannot be read is a wrong setting of this node.
+func (s *keySet) remembers() bool { return s.LastKnown != nil && !s.isFile() }
+
+// question names the keys by a hash, because the URL may hold a secret.
+func (s *keySet) question() string {
+	return fmt.Sprintf("signing keys of %x", sha256.Sum256([]byte(s.url.String())))
+}
+
+func (s *keySet) warnOfFailure(ctx context.Context, err error) {
+	if ctx.Err() == nil {
+		s.Logger.Warn("cannot refresh the OAUTHBEARER JWKS; using the cached keys and retrying", "err", err)
+	}
+}
+
+// failure returns the error of the last refresh.
+func (s *keySet) failure() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mu.failure
 }
 
 func (s *keySet) close() {
@@ -66,6 +109,7 @@ func (s *keySet) close() {
 
 func (s *keySet) run(ctx context.Context, interval time.Duration) {
 	defer close(s.ended)
+	s.retryWhileFailing(ctx)
 	for due := time.After(interval); ; {
 		select {
 		case <-ctx.Done():
@@ -73,15 +117,19 @@ func (s *keySet) run(ctx context.Context, interval time.Duration) {
 		case <-due:
 		case <-s.wanted:
 		}
-		err := s.refresh(ctx)
-		if err != nil && ctx.Err() == nil {
-			s.Logger.Warn("cannot refresh the OAUTHBEARER JWKS; using the cached keys and retrying", "err", err)
+		if err := s.refresh(ctx); err != nil {
+			s.warnOfFailure(ctx, err)
 		}
-		for delays := backoff.Exponential(s.backoff, s.backoffMax); err != nil && delays.Wait(ctx) == nil; {
-			err = s.refresh(ctx)
-		}
+		s.retryWhileFailing(ctx)
 		due = time.After(interval)
 		_ = backoff.Sleep(ctx, refreshIntervalMin) // the select above handles cancellation
+	}
+}
+
+func (s *keySet) retryWhileFailing(ctx context.Context) {
+	delays := backoff.Exponential(s.backoff, s.backoffMax)
+	for err := s.failure(); err != nil && delays.Wait(ctx) == nil; {
+		err = s.refresh(ctx)
 	}
 }
 
@@ -108,9 +156,12 @@ func (s *keySet) store(body []byte, err error) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mu.failing = err != nil
+	s.mu.failure = err
 	if err != nil {
 		return err
+	}
+	if s.remembers() {
+		s.LastKnown.Remember(s.question(), string(body))
 	}
 	for _, key := range skipped[:min(len(skipped), warningCountMax)] {
 		if !key.expected && !slices.Contains(s.mu.skipped, key) {
@@ -156,7 +207,7 @@ func (s *keySet) findOrRequestRefresh(kid string) (keys []jose.JSONWebKey, refre
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	missed := func(m missingKid) bool { return m.kid == kid && time.Since(m.at) < missingTime }
-	if keys = s.findLocked(kid); keys != nil || s.mu.failing || len(kid) > kidSizeMax || slices.ContainsFunc(s.mu.missing, missed) {
+	if keys = s.findLocked(kid); keys != nil || s.mu.failure != nil || len(kid) > kidSizeMax || slices.ContainsFunc(s.mu.missing, missed) {
 		return keys, nil
 	}
 	select {

@@ -95,6 +95,14 @@ func (v *Validator) Close() {
 	}
 }
 
+// ProviderFailure returns why the signing keys may be out of date, or nil.
+func (v *Validator) ProviderFailure() error {
+	if v.keys == nil {
+		return nil
+	}
+	return v.keys.failure()
+}
+
 // Validate checks a token and returns its subject and expiry. The expiry can be before now by up to the allowed clock
 // skew. With an error, the subject is only for logging. Validate may block while the JWKS is refreshed.
 func (v *Validator) Validate(ctx context.Context, token string, now time.Time) (subject string, expires time.Time, err error) {
