@@ -87,8 +87,8 @@ func unreadyDuringUpdate(c *cluster) {
 	c.upgrade(`--set 'config.num\.partitions=4'`)
 	c.await("kubectl get pod gregor-2 -o jsonpath={.metadata.annotations}", "num.partitions=4")
 	c.sh("kubectl exec gregor-0 -- bash -c '(sleep 1; kill 1) &>/dev/null &'") // the delay lets kubectl end before the container
-	c.awaitGregor("configs get broker:0 num.partitions", " 4 ")
 	c.settle(3)
+	c.awaitGregor("configs get broker:0 num.partitions", " 4 ")
 	v.do(progressCommand)
 
 	c.sh("kubectl set image pod/gregor-0 gregor=localhost/missing; kubectl wait --for=condition=Ready=false --timeout=%v pod/gregor-0", patience)
@@ -96,8 +96,8 @@ func unreadyDuringUpdate(c *cluster) {
 	if replacesUnreadyPods := c.controller == newestController; !replacesUnreadyPods {
 		c.follow("Undo a bad upgrade", 1)
 	}
-	c.awaitGregor("configs get broker:0 num.partitions", " 5 ")
 	c.settle(3)
+	c.awaitGregor("configs get broker:0 num.partitions", " 5 ")
 	v.do(finishCommand)
 }
 
