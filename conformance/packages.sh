@@ -61,15 +61,25 @@ resolve_bundle() {
     dependency:copy-dependencies -DoutputDirectory="$dir/jars"
 }
 
-# extract_as TARGET CLASS_PATH starts a cluster in a JVM that reports another platform, and prints the JVM's output. No
-# stand-in serves a cluster, so the result is only the file in the cache.
+# extract_as TARGET CLASS_PATH lets a JVM that reports another platform extract its binary, and does not run that.
 extract_as() {
   local dir=$PACKAGES/stand-ins
   rm -rf "$dir/cache"
-  echo 'void main() { System.setProperty("os.name", System.getenv("OS")); System.setProperty("os.arch", System.getenv("ARCH"));
-    io.github.gregorkafka.GregorCluster.builder().start(); }' >"$dir/Start.java"
-  env -u GREGOR_BINARY OS="${1%_*}" ARCH="${1#*_}" XDG_CACHE_HOME="$dir/cache" \
-    java -XX:TieredStopAtLevel=1 -cp "$2" "$dir/Start.java" 2>&1 || true
+  cat >"$dir/Extract.java" <<'END'
+void main(String[] platform) throws Exception {
+    System.setProperty("os.name", platform[0]);
+    System.setProperty("os.arch", platform[1]);
+    var locate = Class.forName("io.github.gregorkafka.Binary").getDeclaredMethod("locate");
+    locate.setAccessible(true);
+    locate.invoke(null);
+}
+END
+  env -u GREGOR_BINARY XDG_CACHE_HOME="$dir/cache" java -XX:TieredStopAtLevel=1 -cp "$2" "$dir/Extract.java" "${1%_*}" "${1#*_}"
+}
+
+extraction_fails_with() { # TEXT CLASS_PATH
+  local output
+  ! output=$(extract_as linux_amd64 "$2" 2>&1) && grep -F "$1" <<<"$output"
 }
 
 bundle_yields_each_binary() {
@@ -82,9 +92,9 @@ bundle_yields_each_binary() {
 # The directory takes precedence over the jar, and moves the binary by one byte.
 bundle_explains_failures() {
   local dir=$PACKAGES/stand-ins properties=io/github/gregorkafka/linux_amd64/binary.properties
-  extract_as linux_amd64 "$dir/jars/gregor-0.99.0.jar" | grep -F 'needs its dependency org.tukaani:xz' &&
+  extraction_fails_with 'needs its dependency org.tukaani:xz' "$dir/jars/gregor-0.99.0.jar" &&
     unzip -q "$dir/jars/gregor-0.99.0.jar" "$properties" -d "$dir/moved" && sed -i 's/^offset=0$/offset=1/' "$dir/moved/$properties" &&
-    extract_as linux_amd64 "$dir/moved:$dir/jars/*" | grep -F "gregor's jar is corrupt" && ! ls "$dir"/cache/gregor/java/*/gregor
+    extraction_fails_with "gregor's jar is corrupt" "$dir/moved:$dir/jars/*" && ! ls "$dir"/cache/gregor/java/*/gregor
 }
 
 workflows_pass() { { command -v actionlint || from_conda_forge actionlint; } && actionlint ../.github/workflows/*.yml; }
