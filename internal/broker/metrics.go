@@ -80,6 +80,8 @@ func (b *Broker) memoryUse() (pools []web.MemoryPool) {
 	add("conversion", used, limit)
 	_, used = b.pools.Caches.Indexes.Size()
 	add("index_pages", used, budget.IndexPagesShare.Of(heap))
+	used, limit = segment.RecentMemory(b.pools.Caches.Files)
+	add("recent_bytes", used, limit)
 	used, limit = b.cleaner.MapMemory()
 	add("offset_maps", used, limit)
 	used, limit = b.pools.ReplicaFetches.Memory()

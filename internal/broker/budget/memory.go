@@ -36,6 +36,7 @@ var (
 	decompressionShare   = Share{32, 2 * mebibyte, record.DefaultDecompressionMemory, record.DefaultDecompressionMemory}
 	ConversionShare      = Share{32, 2 * mebibyte, api.DefaultConversionMemory, api.DefaultConversionMemory}
 	IndexPagesShare      = Share{16, mebibyte, 16 * mebibyte, 16 * mebibyte}
+	recentBytesShare     = Share{128, 0, 16 * mebibyte, 16 * mebibyte}
 	offsetMapsShare      = Share{8, 2 * mebibyte, 0, 0} // see offsetMapBytes
 	replicaFetchShare    = Share{16, 2 * mebibyte, 0, 0}
 	CoordinatorLoadShare = Share{32, mebibyte, 0, 0}

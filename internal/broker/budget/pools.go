@@ -66,6 +66,7 @@ func (p *Pools) divideMemory(c *config.Broker, env hostenv.Env) {
 		p.recordSetMax.Store(max(p.Limits(c).OneRequest, oneRequestShare.Of(heap)))
 		p.State.SetHeap(cmp.Or(heap, machine))
 		segment.ResizeIndexCache(p.Caches.Indexes, IndexPagesShare.Of(heap))
+		segment.SetRecentMemory(p.Caches.Files, recentBytesShare.Of(heap))
 		p.CoordinatorLoads.SetSize(CoordinatorLoadShare.Of(heap))
 		p.TierUploads.SetSize(TierUploadsShare.Of(heap))
 		if !c.IsSet("replica.fetch.response.max.bytes") {

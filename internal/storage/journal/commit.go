@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/crc32c"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/support/metrics"
 )
 
@@ -218,7 +219,7 @@ func (c *committer) addBatches(m *Member) error {
 	before := int(min(s.From, anchorSize))
 	at := len(c.buffer) + headerSize
 	read := c.buffer[at : at+before+size]
-	if s.Segment.ReadBytes(read, s.From-int64(before)) != nil {
+	if segment.ReadAppended(s.Segment, read, s.From-int64(before)) != nil {
 		return nil // the log syncs its own files, and so finds out what is wrong with them
 	}
 	e := entry{

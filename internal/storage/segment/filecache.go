@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -19,11 +20,14 @@ type FileCache struct {
 	cache clockCache
 	max   atomic.Int64
 	open  atomic.Int64 // cached or in use
+
+	created               time.Time
+	recentUsed, recentMax atomic.Int64 // see SetRecentMemory
 }
 
 // NewFileCache returns a cache that holds at most maxFiles descriptors, in addition to those in use.
 func NewFileCache(maxFiles int) *FileCache {
-	c := &FileCache{}
+	c := &FileCache{created: time.Now()}
 	c.SetMax(maxFiles)
 	return c
 }
@@ -93,6 +97,10 @@ type openFile struct {
 	refs  atomic.Int32
 	slot  slot
 
+	onHost     bool
+	writtenEnd atomic.Int64                // the end of the last write, until the file has recent
+	recent     atomic.Pointer[recentBytes] // nil until a reader has needed it
+
 	onReadError *func(error) // see WithReadErrors
 }
 
@@ -124,6 +132,9 @@ func (f *openFile) release() {
 		f.Close()
 		if f.cache != nil {
 			f.cache.open.Add(-1)
+		}
+		if f.recent.Load() != nil {
+			f.cache.returnRecent()
 		}
 	case n < 0:
 		panic("BUG: segment file released twice")
@@ -171,6 +182,7 @@ func (c *cachedFile) open() (*openFile, error) {
 	c.wasOpen = true
 	c.cache.open.Add(1)
 	f := &openFile{File: file, cache: c.cache, onReadError: c.onReadError}
+	_, f.onHost = file.Fd()
 	f.refs.Store(2) // the cache and the caller
 	f.slot = slot{cost: 1, drop: func() evict {
 		c.cur.CompareAndSwap(f, nil)

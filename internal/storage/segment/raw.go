@@ -22,6 +22,19 @@ func (s *Segment) ReadBytes(p []byte, position int64) error {
 	return err
 }
 
+// ReadAppended is ReadBytes for bytes that were just appended. It may take them from memory.
+func ReadAppended(s *Segment, p []byte, position int64) error {
+	f, err := s.log.acquire()
+	if err != nil {
+		return err
+	}
+	defer f.release()
+	if f.readRecent(position, len(p), func() []byte { return p }) {
+		return nil
+	}
+	return s.ReadBytes(p, position)
+}
+
 // IndexSizes returns the sizes in bytes of the offset and the time index, without padding if
 // they are in memory. A missing index has 0 bytes.
 func (s *Segment) IndexSizes() (offsets, times int64, err error) {

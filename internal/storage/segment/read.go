@@ -183,7 +183,7 @@ func (s *Segment) locate(f *openFile, offset, from int64) (frame, error) {
 // search scans for offset from the nearest index entry. If the entry turns out to be wrong, it tries again from an
 // earlier entry or with rebuilt indexes. It returns errTorn if it reaches an incomplete batch.
 func (s *Segment) search(f *openFile, offset, from int64) (frame, error) {
-	sc := s.scanner(f)
+	sc := s.lookupScanner(f)
 	defer sc.release()
 	fr, ok := s.newestFrame(&sc, offset, from)
 	if ok {
@@ -219,7 +219,7 @@ func (s *Segment) searchWith(f *openFile, idx *indexes, offset, from int64) (fra
 
 // searchFrom scans for offset from entry e of idx, or from position from if that is later.
 func (s *Segment) searchFrom(f *openFile, idx *indexes, e offsetEntry, offset, from int64) (frame, error) {
-	sc := s.scanner(f)
+	sc := s.lookupScanner(f)
 	defer sc.release()
 	if int64(e.position) <= from {
 		return s.scan(&sc, from, offset)

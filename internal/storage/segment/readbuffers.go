@@ -56,6 +56,9 @@ func ReadSlice(sl Slice, off, size int, beforeWait func(), buffer func() []byte)
 		defer file.release()
 	}
 	position := sl.Position() + int64(off)
+	if file.readRecent(position, size, buffer) {
+		return nil
+	}
 	read := diskqueue.BeginRead(file, position, int64(size), beforeWait)
 	n, err := read.Finish(buffer()[:size], position)
 	file.reportRead(err)

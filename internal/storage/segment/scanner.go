@@ -22,11 +22,26 @@ type scanner struct {
 	n     int   // bytes in block
 	large bool  // the last batch was larger than a block
 
+	recent     *openFile      // file again, if its recent bytes may stand in for it; otherwise nil
 	quarantine *corruptRanges // ranges to step over, or nil
 }
 
 func (s *Segment) scanner(f vfs.File) scanner {
 	return scanner{file: f, limit: s.size.Load(), quarantine: s.health.quarantine.Load()}
+}
+
+// lookupScanner returns a scanner for the reads of clients, as opposed to checks of the file.
+func (s *Segment) lookupScanner(f *openFile) scanner {
+	sc := s.scanner(f)
+	sc.recent = f
+	return sc
+}
+
+func (sc *scanner) buffer() []byte {
+	if sc.block == nil {
+		sc.block = blocks.Get().(*[blockSize]byte)
+	}
+	return sc.block[:]
 }
 
 func (sc *scanner) release() {
@@ -64,11 +79,13 @@ func (sc *scanner) fill(position, left int64) error {
 	if sc.large {
 		want = min(left, record.HeaderSize)
 	}
-	read := diskqueue.BeginRead(sc.file, position, want, sc.release)
-	if sc.block == nil {
-		sc.block = blocks.Get().(*[blockSize]byte)
+	if sc.recent != nil && sc.recent.readRecent(position, int(want), sc.buffer) {
+		sc.start = position
+		sc.n = int(want)
+		return nil
 	}
-	n, err := read.Finish(sc.block[:want], position)
+	read := diskqueue.BeginRead(sc.file, position, want, sc.release)
+	n, err := read.Finish(sc.buffer()[:want], position)
 	sc.start = position
 	sc.n = n
 	if int64(n) < want {
