@@ -38,9 +38,9 @@
 //
 // A partition that waits for a disk does not delay the others of its fetcher. A fetcher's loop appends to the logs
 // itself, without copying the records. Workers run the steps that wait for the disk: a first append that writes metadata,
-// truncations, changes of the log start offset, and the appends of a partition whose last one took more than 4 ms. If any
-// other step waits, such as a roll, a watchdog moves the loop to a new goroutine after 20 to 25 ms
-// (internal/replica/steps.go).
+// truncations, changes of the log start offset, and the appends of a partition whose last one took more than 4 ms, plus
+// 16 ms for each MB. If any other step waits, such as a roll, a watchdog moves the loop to a new goroutine after 20 to
+// 25 ms (internal/replica/steps.go).
 //
 //   - A partition has one step at a time, and is left out of the fetch session until that step and its sync have ended.
 //     The fetches of the other partitions wait only briefly at the leader meanwhile, so that it can rejoin soon.

@@ -45,8 +45,8 @@ func (p *Partition) recordFetch(
 	}
 	v := p.view(s, log, log.Offsets())
 	before := s.LowWatermark(&v)
-	v.End = end // appends since the read do not count as lag
-	v.Suspended = p.suspended()
+	v.End = end                                            // appends since the read do not count as lag
+	v.Suspended = f.LogStart < v.LogStart && p.suspended() // the lookup costs more than the rest of this function
 	p.progress.Lock()
 	changed, err = s.Fetched(f, &v)
 	p.progress.Unlock()

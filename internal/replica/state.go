@@ -114,7 +114,7 @@ type View struct {
 	HW           int64
 	End          int64
 	Brokers      Brokers
-	Suspended    bool // a hold stops hold.AdoptLogStart; set only for ExpandISR
+	Suspended    bool // a hold stops hold.AdoptLogStart; set only for ExpandISR of a follower with a lower start
 }
 
 // Brokers looks up broker registrations. *metadata.Image implements it.

@@ -24,6 +24,9 @@ const (
 	// quickStepMax is the duration above which a step counts as slow. It also limits how long the loop waits for
 	// workers.
 	quickStepMax = 4 * time.Millisecond
+	// quickByteTime is what each byte of records adds to that. On a busy machine, a large append takes longer without
+	// waiting for the disk, and a worker would only add a copy.
+	quickByteTime = 16 * time.Nanosecond
 	// overdueMax limits the steps that keep a former goroutine of the loop, because each also keeps a whole response in
 	// memory. At the limit, workers run all steps.
 	overdueMax = 2
@@ -286,7 +289,7 @@ func (r *stepRunner) takeEnded() {
 func (r *stepRunner) settle(s *step, now time.Duration) {
 	w := s.w
 	if len(s.response.Records) > 0 {
-		w.pace.slowAppend = s.took > quickStepMax
+		w.pace.slowAppend = s.took > quickStepMax+time.Duration(len(s.response.Records))*quickByteTime
 		w.pace.activeUntil = now + activeFor
 	}
 	r.release(w)

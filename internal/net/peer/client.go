@@ -281,12 +281,12 @@ func (c *Client) readResponse(buf []byte) ([]byte, error) {
 	return readBody(c.in, buf, 4+size)
 }
 
-// bodyStep is the most that is allocated for a response before the bytes have arrived.
+// bodyStep is allocated for a response before the bytes have arrived. After that, the buffer at most doubles.
 const bodyStep = 1 << 20
 
 func readBody(r io.Reader, body []byte, size int) ([]byte, error) {
 	for len(body) < size {
-		n := min(size-len(body), bodyStep)
+		n := min(size-len(body), max(len(body), bodyStep))
 		body = slices.Grow(body, n)[:len(body)+n]
 		if _, err := io.ReadFull(r, body[len(body)-n:]); err != nil {
 			return nil, err
