@@ -2,11 +2,13 @@ package broker
 
 import (
 	"context"
+	"math/bits"
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
 	"github.com/gregor-kafka/gregor/internal/broker/links"
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/replica"
 )
 
@@ -32,7 +34,7 @@ func (b *Broker) followOptions(c *config.Broker) replica.FollowOptions {
 		RetentionWentBack: b.rollback.RetentionWentBack,
 		Tier:              b.tier.FollowOptions(),
 		RealTime:          realTime,
-		FetchersPerLeader: c.Int("num.replica.fetchers"),
+		FetchersPerLeader: fetchersPerLeader(c, b.env.Cores(), len(b.quorum.Image().Brokers())),
 		MaxWait:           c.Milliseconds("replica.fetch.wait.max.ms"),
 		MinBytes:          c.Int("replica.fetch.min.bytes"),
 		MaxBytes:          c.Int("replica.fetch.response.max.bytes"),
@@ -43,11 +45,27 @@ func (b *Broker) followOptions(c *config.Broker) replica.FollowOptions {
 	}
 }
 
+// fetchersPerLeader returns num.replica.fetchers. A fetcher uses one core at most, so by default all of them together can use
+// half of the cores. The count is a power of two, so that few changes of the cluster's size restart the fetchers.
+func fetchersPerLeader(c *config.Broker, cores, brokers int) int {
+	const key, defaultMax = "num.replica.fetchers", 8
+	if c.IsSet(key) {
+		return c.Int(key)
+	}
+	leaders := max(brokers-1, 1)
+	share := min(max(cores/2/leaders, 1), defaultMax)
+	return 1 << (bits.Len(uint(share)) - 1)
+}
+
 // configureReplication applies the current throttles and number of fetchers.
-func (b *Broker) configureReplication() {
+func (b *Broker) configureReplication(img *metadata.Image) {
 	c := b.settings.Now()
-	b.replicas.SetFetchers(c.Int("num.replica.fetchers"))
+	b.configureFetchers(img)
 	b.replicas.SetThrottles(c.Long("leader.replication.throttled.rate"), c.Long("follower.replication.throttled.rate"))
+}
+
+func (b *Broker) configureFetchers(img *metadata.Image) {
+	b.replicas.SetFetchers(fetchersPerLeader(b.settings.Now(), b.env.Cores(), len(img.Brokers())))
 }
 
 // alterPartition returns the function that sends ISR changes to the controller, or nil on a standalone node.

@@ -21,7 +21,7 @@ func (b *Broker) followMetadata(_ context.Context, c *config.Broker) error {
 	if b.timings.Fast && c.Bool("gregor.fast.failover.clients.enable") {
 		b.silentNodes = silentnode.NewWatch(silentnode.Options{Image: b.image, IsSilent: b.contacts.IsSilent, Logger: b.logger})
 	}
-	b.configureReplication()
+	b.configureReplication(b.quorum.Image())
 	b.pools.Follow(b.configureReadsAndCleaner)
 	b.applier.Follow(b.quorum, b.applyUnlessReplaced, b.onStall)
 	b.replicas.Start()
@@ -53,6 +53,8 @@ func (b *Broker) apply(d *metadata.Delta) {
 	b.deleted.Notice(d) // before the logs get the new settings
 	if brokerChanged {
 		b.reconfigure(d.After, before)
+	} else if len(d.Brokers) > 0 {
+		b.configureFetchers(d.After)
 	}
 	for _, r := range d.Configs {
 		if r.Type == metadata.ResourceTopic {
@@ -99,7 +101,7 @@ func (b *Broker) reconfigure(img *metadata.Image, before *config.Broker) {
 	if before.InternalTopic(topic.Schemas) != now.InternalTopic(topic.Schemas) {
 		b.settings.ConfigureTopic(img, img.Topic(topic.Schemas))
 	}
-	b.configureReplication()
+	b.configureReplication(img)
 	b.configureReadsAndCleaner()
 	b.reconfigureLogs()
 	if l := b.limiter.Load(); l != nil && connlimit.Differ(before, now) {

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/gregor-kafka/gregor/internal/storage/crc32c"
 )
 
 // A fetcherKey identifies a fetcher. The partitions of one leader are spread over num.replica.fetchers fetchers.
@@ -126,15 +128,14 @@ func (fs *fetchers) fetcherLocked(key fetcherKey) *runningFetcher {
 	return f
 }
 
-// keyOf assigns a partition to a fetcher as Kafka does, using Java's hash of the topic name.
+// keyOf assigns a partition to a fetcher. Kafka takes the remainder of the partition's number. But leaders are assigned in
+// turn, so with as many fetchers as brokers, all partitions of a leader would get the same one.
 func (fs *fetchers) keyOf(p *Partition, s *PartitionState) fetcherKey {
-	hash := int32(0)
-	for _, c := range []byte(p.topic.Name) {
-		hash = 31*hash + int32(c)
-	}
-	hash = 31*hash + p.index
+	// Multiples of the golden ratio spread evenly, whatever the step between the numbers. (Fibonacci hashing.)
+	const goldenRatio = 0x9e3779b9
+	fraction := crc32c.Checksum([]byte(p.topic.Name)) + uint32(p.index)*goldenRatio
 	count := max(cmp.Or(fs.mu.perLeader, fs.m.o.Follow.FetchersPerLeader), 1)
-	return fetcherKey{leader: s.Leader, index: int(uint32(hash)&0x7fffffff) % count}
+	return fetcherKey{leader: s.Leader, index: int(uint64(fraction) * uint64(count) >> 32)}
 }
 
 // background runs task on a goroutine that close waits for. It returns false and does nothing after close.

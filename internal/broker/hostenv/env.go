@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"runtime"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/security/sasl/jaas"
@@ -49,6 +50,9 @@ type Env struct {
 	// a broker that has no heap limit.
 	MachineMemory func() int64
 
+	// Cores returns the number of cores that the broker may use.
+	Cores func() int
+
 	// FalseAlarm makes the failure detectors wrong, so that tests can show that safety does not depend on them. They ask
 	// it a few times per second about each node that they watch, and treat the node as failed if it returns true. It
 	// must be safe for concurrent use. Nil means never.
@@ -89,6 +93,12 @@ func (w Env) Complete() Env {
 		w.MachineMemory = memlimit.Machine
 		if w.FS != nil && w.Network != nil {
 			w.MachineMemory = func() int64 { return 0 }
+		}
+	}
+	if w.Cores == nil {
+		w.Cores = func() int { return runtime.GOMAXPROCS(0) }
+		if w.FS != nil && w.Network != nil {
+			w.Cores = func() int { return 1 }
 		}
 	}
 	if w.Now == nil {
