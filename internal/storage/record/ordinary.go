@@ -29,7 +29,8 @@ func skipOrdinary(p []byte, at int, index, count int32, sizeMax int, needKey boo
 		if length&1 != 0 || size > len(p)-at || size > sizeMax {
 			break
 		}
-		timestamp, i := head.uvarint(i + 1) // after the attributes
+		timestampAt := i + 1 // after the attributes
+		timestamp, i := head.uvarint(timestampAt)
 		offsetAt := i
 		offset, i := head.uvarint(i)
 		key, keyAt := head.uvarint(i)
@@ -46,7 +47,9 @@ func skipOrdinary(p []byte, at int, index, count int32, sizeMax int, needKey boo
 		}
 		delta := int64(timestamp>>1) ^ -int64(timestamp&1)
 		least, most = min(least, delta), max(most, delta)
-		if next := at + size; prefix == nil && lengthMask != 0 && keyAt <= 8 && next < len(p) && p[next] == head[0] {
+		next := at + size
+		mayRepeat := prefix == nil && lengthMask != 0 && keyAt <= 8 && next+timestampAt < len(p)
+		if mayRepeat && p[next] == head[0] && p[next+timestampAt] == head[timestampAt&15] {
 			// The first byte of the offset delta has room for the rest of 64 records.
 			n := countAlike(p[at:], size, offsetAt, keyAt, valueAt, lengthMask, min(63-index&63, count-index-1))
 			at, index = at+int(n)*size, index+n
