@@ -5,12 +5,14 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"math"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -32,22 +34,38 @@ type member struct {
 	value json.RawMessage
 }
 
-// members returns the fields of a valid JSON object in order, including duplicates.
+// decoders saves the state that a decoder would allocate for each record.
+var decoders = sync.Pool{New: func() any { return new(jsontext.Decoder) }}
+
+// asWritten lets repeated names and lone surrogates pass, because headers may repeat, and a value is the user's data.
+var asWritten = jsonv2.JoinOptions(jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+
+// members returns the fields of a JSON object in order, including duplicates. It fails for any text that is not one valid
+// object.
 func members(object []byte) (list []member, _ error) {
-	d := json.NewDecoder(bytes.NewReader(object))
-	if open, err := d.Token(); err != nil || open != json.Delim('{') {
+	d := decoders.Get().(*jsontext.Decoder)
+	defer decoders.Put(d)
+	d.Reset(bytes.NewBuffer(object), asWritten) // the decoder reads a Buffer in place
+	if open, err := d.ReadToken(); err != nil || open.Kind() != '{' {
 		return nil, fmt.Errorf("want an object, found %s", excerpt(object))
 	}
-	for d.More() {
-		name, err := d.Token()
+	for {
+		token, err := d.ReadToken()
 		if err != nil {
 			return nil, err
 		}
-		m := member{name: name.(string)}
-		if err := d.Decode(&m.value); err != nil {
+		if token.Kind() == '}' {
+			break
+		}
+		name := token.String()
+		value, err := d.ReadValue()
+		if err != nil {
 			return nil, err
 		}
-		list = append(list, m)
+		list = append(list, member{name, bytes.Clone(value)})
+	}
+	if rest := bytes.TrimLeft(object[d.InputOffset():], " \t\r\n"); len(rest) > 0 {
+		return nil, fmt.Errorf("found %s after the object", excerpt(rest))
 	}
 	return list, nil
 }
@@ -56,9 +74,6 @@ func members(object []byte) (list []member, _ error) {
 type fields map[string]json.RawMessage
 
 // parseFields rejects unknown and repeated fields. Like encoding/json, it ignores the case of names.
-//
-// json/v2's Unmarshal would also reject repeated names and lone surrogates inside a field. Those must pass, because
-// headers may repeat, and a value is the user's data.
 func parseFields(object []byte, known ...string) (fields, error) {
 	list, err := members(object)
 	f := make(fields, len(list))
@@ -88,11 +103,10 @@ func (p *Parser) parseJSON(line []byte) (*kgo.Record, error) {
 	if err := checkDownloadLine(line); err != nil {
 		return nil, err
 	}
-	if !json.Valid(line) {
-		return nil, fmt.Errorf("invalid JSON record: %w\n%s", json.Unmarshal(line, new(json.RawMessage)), recordShape)
-	}
 	f, err := parseFields(line, recordFields...)
 	switch {
+	case err != nil && !json.Valid(line):
+		return nil, fmt.Errorf("invalid JSON record: %w\n%s", json.Unmarshal(line, new(json.RawMessage)), recordShape)
 	case err != nil && p.Input == Base64JSON:
 		return nil, fmt.Errorf("%w\nWith --json, keys and values are base64.\n%s", err, recordShape)
 	case err != nil:
@@ -285,10 +299,13 @@ func parseJSONHeader(item json.RawMessage, form unlabeled) (h kgo.RecordHeader, 
 	return h, err
 }
 
-// timestamp returns the time of a record. It rejects a number that may count seconds, because retention would delete a record
-// of 1970 at once. The timestamp of a record that gregor has printed is exact.
+// timestamp returns the time of a record, or the zero time if it has none. It rejects a number that may count seconds, because
+// retention would delete a record of 1970 at once. The timestamp of a record that gregor has printed is exact.
 func (f fields) timestamp() (time.Time, error) {
 	const secondsMin, secondsMax = 1e7, 1e11 // as milliseconds, they end in March 1973
+	if isNull(f["timestamp"]) {
+		return time.Time{}, nil
+	}
 	n, err := strconv.ParseInt(string(f["timestamp"]), 10, 64)
 	mayBeSeconds := err == nil && secondsMin <= n && n < secondsMax
 	if mayBeSeconds && f["timestampType"] == nil {
@@ -298,16 +315,14 @@ func (f fields) timestamp() (time.Time, error) {
 	return parseTimestamp(f["timestamp"])
 }
 
-// parseTimestamp reads milliseconds or an RFC 3339 time. It returns the zero time if there is no timestamp.
+// parseTimestamp reads milliseconds or an RFC 3339 time.
 func parseTimestamp(value json.RawMessage) (time.Time, error) {
 	const millisMax = math.MaxInt64 / int64(time.Millisecond) // the client library computes in nanoseconds
-	if isNull(value) {
-		return time.Time{}, nil
-	}
-	t, err := time.Parse(`"`+time.RFC3339+`"`, string(value))
-	millis := t.UnixMilli()
+	millis, err := strconv.ParseInt(string(value), 10, 64)
 	if err != nil {
-		millis, err = strconv.ParseInt(string(value), 10, 64)
+		var t time.Time
+		t, err = time.Parse(`"`+time.RFC3339+`"`, string(value))
+		millis = t.UnixMilli()
 	}
 	if err != nil || millis > millisMax || millis < -millisMax {
 		return time.Time{}, fmt.Errorf(`field "timestamp": want milliseconds since 1970 or a time such as "2026-11-30T08:00:00Z", `+
