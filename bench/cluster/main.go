@@ -98,8 +98,8 @@ func main() {
 	if len(servers) == 0 {
 		servers = []server{{name: "gregor", command: []string{"gregor", "serve", "--config"}}}
 	}
-	if *rounds < 1 || *shapeRounds < 1 || *fill < 1 || *copied < 1 || *stored*1e6 < 4**copied || *sampled < 4000 {
-		log.Fatal("-rounds, -shapes.rounds, -catchup.mb and -copy.bytes must be positive, -copy.mb must hold 4 batches, and -latency.records must be at least 4000")
+	if min(*rounds, *shapeRounds, *steadyRounds) < 1 || *fill < 1 || *copied < 1 || *stored*1e6 < 4**copied || *sampled < 4000 {
+		log.Fatal("-rounds, -shapes.rounds, -steady.rounds, -catchup.mb and -copy.bytes must be positive, -copy.mb must hold 4 batches, and -latency.records must be at least 4000")
 	}
 	if *shareTime <= 0 || !slices.ContainsFunc(acknowledgementStyles, acknowledgementStyle.selected) {
 		log.Fatal(`-share.time must be positive, and -share.acks must match a style, as "request", "type" and "ranges" do`)

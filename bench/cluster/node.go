@@ -21,7 +21,7 @@ var ofOneNode = map[string]func(*cluster){
 	"share": shareThroughput, "sharelatency": shareLatency, "shareidle": shareIdle,
 	"tierfolder": tierFolder, "tiers3": tierS3, "tierlatency": tierLatency,
 	"uploadfolder": tierUpload("a folder"), "uploads3": tierUpload("S3"),
-	"disk": diskLoads, "small": small,
+	"disk": diskLoads, "small": small, "steadyone": steadyOne,
 }
 
 // singleNode measures startup, memory, and the cost of producing and fetching. Lower is better for each of its figures.

@@ -21,6 +21,7 @@ var ofThreeNodes = map[string]func(*cluster){
 	"copy": copying, "wide": wide, "catchup": catchUp, "idle": idle, "topics": topics,
 	"production": production, "distant": distant, "refresh": refresh,
 	"durable":      durable,
+	"steady":       steady,
 	"coordinators": coordinatorFailover,
 	"outage":       outage,
 	"tierjoin":     tierJoin,
