@@ -56,7 +56,8 @@
 //   - image: `conformance/run image` runs it under runc, and with LONG=1 for arm64 under QEMU. An earlier build ran on
 //     Docker 20.10. Not tested: running under Podman; building the Dockerfile with a container engine.
 //   - chart: `conformance/run chart` runs the manual's procedures on Kubernetes 1.34 with Helm 4.2, most of them only
-//     with LONG=1. A producer checks that no acknowledged record is lost. Not tested: several machines, load balancers,
+//     with LONG=1. Updates also run with the StatefulSet controllers of 1.27, 1.35.0 and 1.38.
+//     A producer checks that no acknowledged record is lost. Not tested: several machines, load balancers,
 //     network policies, storage drivers, Helm 3, Argo CD, cgroup v2; a running schema registry.
 //   - Windows: `LONG=1 conformance/run windows` runs the binary and the storage tests under Wine 8. Go tests run
 //     brokers on a model of Windows' file rules. Not tested: NTFS, gregor.sock, the lock against Kafka, power loss,
