@@ -74,7 +74,7 @@
 //
 //   - A small append is one `pwrite`. Each reader of the newest batch checks its header, because the CRC does not cover
 //     all of it.
-//   - Those readers need no system call, because the file keeps its last 16 KiB for 100 ms (recentbytes.go).
+//   - Those readers need no system call, because a busy file keeps its last 16 KiB for 100 ms (recentbytes.go).
 //   - The larger operations of the index types are generic functions instead of methods, which compiles faster
 //     (docs/internals/request-paths.md#performance).
 package segment

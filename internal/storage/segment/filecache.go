@@ -21,8 +21,8 @@ type FileCache struct {
 	max   atomic.Int64
 	open  atomic.Int64 // cached or in use
 
-	created               time.Time
-	recentUsed, recentMax atomic.Int64 // see SetRecentMemory
+	created time.Time
+	recent  recentPool
 }
 
 // NewFileCache returns a cache that holds at most maxFiles descriptors, in addition to those in use.
@@ -97,9 +97,9 @@ type openFile struct {
 	refs  atomic.Int32
 	slot  slot
 
-	onHost     bool
-	writtenEnd atomic.Int64                // the end of the last write, until the file has recent
-	recent     atomic.Pointer[recentBytes] // nil until a reader has needed it
+	onHost bool
+	recent atomic.Pointer[recentBytes] // nil unless the file is busy
+	demand recentDemand
 
 	onReadError *func(error) // see WithReadErrors
 }
@@ -132,9 +132,6 @@ func (f *openFile) release() {
 		f.Close()
 		if f.cache != nil {
 			f.cache.open.Add(-1)
-		}
-		if f.recent.Load() != nil {
-			f.cache.returnRecent()
 		}
 	case n < 0:
 		panic("BUG: segment file released twice")

@@ -2,11 +2,12 @@ package segment
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 // Followers, consumers and the journal read most batches within milliseconds of their append. For a small batch, the
-// system calls then cost several times as much as the copy, so a file keeps its last bytes in memory.
+// system calls then cost several times as much as the copy, so a busy file keeps its last bytes in memory.
 
 const (
 	// recentSize is the number of bytes that a file keeps.
@@ -15,22 +16,26 @@ const (
 	recentFor = 100 * time.Millisecond
 )
 
-// A recentBytes is a copy of the end of a file. The byte at a position is at that position modulo recentSize.
+// A recentBytes is a copy of the end of a file. The byte at a position is at that position modulo recentSize. Its methods
+// ignore any other file than the owner, because the pool may have taken it away from their caller.
 //
-// Invariant: the range from start to end has at most recentSize bytes, and equals the file.
+// Invariant: the range from start to end has at most recentSize bytes, and equals the owner.
 type recentBytes struct {
 	mu         sync.Mutex // a leaf lock that is held only while bytes are copied
+	owner      *openFile  // the file whose field recent refers to this one, or nil
 	start, end int64
 	written    time.Duration // on the clock of the FileCache
 	ring       *[recentSize]byte
 }
 
 // add records a successful write.
-func (r *recentBytes) add(p []byte, position int64, now time.Duration) {
+func (r *recentBytes) add(f *openFile, p []byte, position int64, now time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	end := position + int64(len(p))
 	switch {
+	case r.owner != f:
+		return
 	case len(p) > recentSize: // its readers would need the file anyway
 		r.start, r.end = end, end
 		return
@@ -44,17 +49,19 @@ func (r *recentBytes) add(p []byte, position int64, now time.Duration) {
 	r.written = now
 }
 
-func (r *recentBytes) forget() {
+func (r *recentBytes) forget(f *openFile) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.start = r.end
+	if r.owner == f {
+		r.start = r.end
+	}
 }
 
 // read copies size bytes from a position into the result of buffer, which it calls only if it has all of them.
-func (r *recentBytes) read(position int64, size int, now time.Duration, buffer func() []byte) bool {
+func (r *recentBytes) read(f *openFile, position int64, size int, now time.Duration, buffer func() []byte) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	hasRange := position >= r.start && position+int64(size) <= r.end
+	hasRange := r.owner == f && position >= r.start && position+int64(size) <= r.end
 	if !hasRange || now-r.written > recentFor {
 		return false
 	}
@@ -64,18 +71,30 @@ func (r *recentBytes) read(position int64, size int, now time.Duration, buffer f
 	return true
 }
 
-// readRecent is like a read of the file, but reports false unless the bytes are in memory. A read that just misses the
-// last small append makes the file keep the next ones, so a file without such readers needs neither memory nor copies.
+// A recentDemand tells whether a file without recent bytes would gain from them.
+type recentDemand struct {
+	writtenEnd atomic.Int64 // the end of the last write
+	missedEnd  atomic.Int64 // writtenEnd at the last read near the end; 0 for none
+	missedAt   atomic.Int64 // the time of that read
+}
+
+// readRecent is like a read of the file, but reports false unless the bytes are in memory. If two small appends in
+// quick succession are read, the file keeps the next ones. Any other file needs neither memory nor copies.
 func (f *openFile) readRecent(position int64, size int, buffer func() []byte) bool {
 	if r := f.recent.Load(); r != nil {
-		return r.read(position, size, f.cache.clock(), buffer)
+		return r.read(f, position, size, f.cache.clock(), buffer)
 	}
-	end := f.writtenEnd.Load()
+	end := f.demand.writtenEnd.Load()
+	previousEnd := f.demand.missedEnd.Load()
 	isNearEnd := position < end && end-position <= recentSize
-	if isNearEnd && f.cache.takeRecent() {
-		if !f.recent.CompareAndSwap(nil, &recentBytes{ring: new([recentSize]byte)}) {
-			f.cache.returnRecent()
-		}
+	if !isNearEnd || end == previousEnd {
+		return false
+	}
+	now := f.cache.clock()
+	f.demand.missedEnd.Store(end)
+	previousAt := time.Duration(f.demand.missedAt.Swap(int64(now)))
+	if previousEnd != 0 && now-previousAt <= recentFor {
+		f.cache.recent.lendTo(f, now)
 	}
 	return false
 }
@@ -86,40 +105,20 @@ func (f *openFile) WriteAt(p []byte, position int64) (int, error) {
 	r := f.recent.Load()
 	switch {
 	case r != nil && err == nil:
-		r.add(p[:n], position, f.cache.clock())
+		r.add(f, p[:n], position, f.cache.clock())
 	case r != nil:
-		r.forget()
+		r.forget(f)
 	case f.onHost: // a file in memory needs no second copy
-		f.writtenEnd.Store(position + int64(n))
+		f.demand.writtenEnd.Store(position + int64(n))
 	}
 	return n, err
 }
 
 func (f *openFile) Truncate(size int64) error {
 	if r := f.recent.Load(); r != nil {
-		r.forget()
+		r.forget(f)
 	}
 	return f.File.Truncate(size)
 }
-
-// SetRecentMemory limits the memory in which the open files keep their last bytes. A file keeps its share until it is closed.
-func SetRecentMemory(c *FileCache, bytes int64) { c.recentMax.Store(bytes) }
-
-// RecentMemory returns that memory and its limit.
-func RecentMemory(c *FileCache) (used, limit int64) { return c.recentUsed.Load(), c.recentMax.Load() }
-
-func (c *FileCache) takeRecent() bool {
-	for {
-		used := c.recentUsed.Load()
-		if used+recentSize > c.recentMax.Load() {
-			return false
-		}
-		if c.recentUsed.CompareAndSwap(used, used+recentSize) {
-			return true
-		}
-	}
-}
-
-func (c *FileCache) returnRecent() { c.recentUsed.Add(-recentSize) }
 
 func (c *FileCache) clock() time.Duration { return time.Since(c.created) }

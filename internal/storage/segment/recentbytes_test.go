@@ -70,29 +70,68 @@ func TestRecentBytesEqualTheFile(t *testing.T) {
 	})
 }
 
-func TestRecentBytesAreLimited(t *testing.T) {
-	cache := NewFileCache(2)
+// follows appends a byte, and reports whether memory has it.
+func follows(f *openFile, position int64) bool {
+	f.WriteAt([]byte{byte(position)}, position)
+	got, ok := readsRecent(f, position, 1)
+	return ok && got[0] == byte(position)
+}
+
+func TestOnlyBusyFilesKeepRecentBytes(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		cache.created = time.Now()
+		cache := NewFileCache(1)
 		SetRecentMemory(cache, recentSize)
-		first, second := openOnHost(t, cache), openOnHost(t, cache)
-		follows := func(f *openFile, position int64) bool {
-			f.WriteAt([]byte{1}, position)
-			_, ok := readsRecent(f, position, 1)
-			return ok
+		f := openOnHost(t, cache)
+		for position := range int64(5) {
+			follows(f, position)
+			readsRecent(f, position, 1) // another reader
+			time.Sleep(recentFor + time.Millisecond)
 		}
-		if follows(first, 0) || !follows(first, 1) {
-			t.Error("a file must keep its bytes after the first read that has needed them")
+		if used, _ := RecentMemory(cache); used != 0 {
+			t.Errorf("a file with rare appends uses %d bytes", used)
 		}
-		if follows(second, 0) || follows(second, 1) {
-			t.Error("a second file has exceeded the limit")
+		if follows(f, 5) || follows(f, 6) || !follows(f, 7) {
+			t.Error("a file must keep its bytes after two quick appends that were read")
 		}
 		time.Sleep(recentFor + time.Millisecond)
-		if _, ok := readsRecent(first, 1, 1); ok {
+		if _, ok := readsRecent(f, 7, 1); ok {
 			t.Error("a late read has not gone to the file")
 		}
 	})
-	if used, _ := RecentMemory(cache); used != 0 {
-		t.Errorf("closed files still count %d bytes", used)
-	}
+}
+
+func TestRecentBytesPassToABusyFile(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cache := NewFileCache(2)
+		SetRecentMemory(cache, recentSize)
+		first, second := openOnHost(t, cache), openOnHost(t, cache)
+		getsMemory := func(f *openFile, from int64) bool {
+			return !follows(f, from) && !follows(f, from+1) && follows(f, from+2)
+		}
+		if !getsMemory(first, 0) || getsMemory(second, 0) {
+			t.Fatal("only the first file fits the limit")
+		}
+		lent := first.recent.Load()
+
+		time.Sleep(recentIdle + time.Millisecond)
+		SetRecentMemory(cache, 2*recentSize)
+		if !getsMemory(second, 3) || first.recent.Load() != nil {
+			t.Fatal("the idle file has kept its memory")
+		}
+		if used, _ := RecentMemory(cache); used != recentSize {
+			t.Errorf("one busy file uses %d bytes", used)
+		}
+		lent.add(first, []byte{99}, 5, cache.clock()) // as by a write and a read that began before the handover
+		if lent.read(first, 5, 1, cache.clock(), func() []byte { return []byte{0} }) {
+			t.Error("a file has read the bytes of another")
+		}
+		if got, ok := readsRecent(second, 5, 1); !ok || got[0] != 5 {
+			t.Errorf("a file has changed the bytes of another to %v", got)
+		}
+
+		SetRecentMemory(cache, 0)
+		if used, _ := RecentMemory(cache); used != 0 || follows(second, 6) {
+			t.Errorf("%d bytes remain beyond a lower limit", used)
+		}
+	})
 }
