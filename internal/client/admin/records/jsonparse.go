@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -34,18 +33,13 @@ type member struct {
 	value json.RawMessage
 }
 
-// decoders saves the state that a decoder would allocate for each record.
-var decoders = sync.Pool{New: func() any { return new(jsontext.Decoder) }}
-
 // asWritten lets repeated names and lone surrogates pass, because headers may repeat, and a value is the user's data.
 var asWritten = jsonv2.JoinOptions(jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
 
 // members returns the fields of a JSON object in order, including duplicates. It fails for any text that is not one valid
 // object.
 func members(object []byte) (list []member, _ error) {
-	d := decoders.Get().(*jsontext.Decoder)
-	defer decoders.Put(d)
-	d.Reset(bytes.NewBuffer(object), asWritten) // the decoder reads a Buffer in place
+	d := jsontext.NewDecoder(bytes.NewBuffer(object), asWritten) // the decoder reads a Buffer in place
 	if open, err := d.ReadToken(); err != nil || open.Kind() != '{' {
 		return nil, fmt.Errorf("want an object, found %s", excerpt(object))
 	}
