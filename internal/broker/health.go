@@ -76,6 +76,8 @@ func (b *Broker) addRunningProblems(h *web.Health) {
 			p.Remedy = b.quorumRemedy()
 		}
 		h.Add(p)
+	}
+	if standing.Problems != nil {
 		h.Add(b.recovery.Member().KafkaVoterProblems()...)
 	}
 	for _, p := range b.historyProblems() {

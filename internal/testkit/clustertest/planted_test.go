@@ -56,7 +56,7 @@ func clusterGroups() (groups []planted.Group) {
 	find("disks", health, "TestStalledDisk", "a broker without metadata keeps new partitions",
 		change("controller/heartbeat.go", "case h.Unwritable, len(h.StalledDirs) > 0:", "case false:"))
 	find("monitoring", health, "TestHealthFollows|TestHealthOfDedicated", "health ignores the cluster",
-		change("broker/health.go", "h.Add(slices.Concat(standing.Problems, ", "h.Add(slices.Concat("))
+		change("broker/health.go", "range standing.Problems {", "range standing.Problems[:0] {"))
 	find("replication", health, "TestCleanShutdownKeeps", "the previous epoch is unknown at registration",
 		change("storage/logdir/open.go", "m.previousEpoch = m.readPreviousEpoch()", ""))
 	find("replication", health, "TestRequestsDoNotWait", "requests wait for the controller",

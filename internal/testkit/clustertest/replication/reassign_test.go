@@ -76,6 +76,7 @@ func TestReassignBesideFailures(t *testing.T) {
 		stopProducer := c.ProduceInBackground("t")
 		time.Sleep(time.Second)
 		c.Node(4).Kill()
+		original := c.FirstPartition(1, "t").Replicas
 		c.Must(c.Reassign(1, "t", []int32{2, 4}))
 		time.Sleep(20 * time.Second)
 		if got := c.FirstPartition(1, "t").Replicas; !slices.Equal(got, []int32{2, 4, 1}) {
@@ -85,8 +86,8 @@ func TestReassignBesideFailures(t *testing.T) {
 			t.Error(err)
 		}
 		time.Sleep(time.Second)
-		if got := c.FirstPartition(1, "t").Replicas; !slices.Equal(got, []int32{2, 1}) {
-			t.Errorf("after the cancellation: replicas are %v", got)
+		if got := c.FirstPartition(1, "t").Replicas; !slices.Equal(got, original) {
+			t.Errorf("after the cancellation: replicas are %v, want %v", got, original)
 		}
 		if err := c.Reassign(2, "t", []int32{4, 1}); err != nil {
 			t.Error(err)
