@@ -3,6 +3,7 @@ package records
 import (
 	"bytes"
 	"cmp"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
@@ -44,6 +45,7 @@ type Parser struct {
 	Encode                   func(*kgo.Record) error
 	EncodesKey, EncodesValue bool
 
+	decoder   jsontext.Decoder
 	order     sourceOrder
 	toldBytes []string // the parts, "key" or "value", for which Notify has learned that edits are ignored
 }

@@ -37,9 +37,9 @@ type member struct {
 var asWritten = jsonv2.JoinOptions(jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
 
 // members returns the fields of a JSON object in order, including duplicates. It fails for any text that is not one valid
-// object.
-func members(object []byte) (list []member, _ error) {
-	d := jsontext.NewDecoder(bytes.NewBuffer(object), asWritten) // the decoder reads a Buffer in place
+// object. It resets d, which only saves allocations.
+func members(d *jsontext.Decoder, object []byte) (list []member, _ error) {
+	d.Reset(bytes.NewBuffer(object), asWritten) // the decoder reads a Buffer in place
 	if open, err := d.ReadToken(); err != nil || open.Kind() != '{' {
 		return nil, fmt.Errorf("want an object, found %s", excerpt(object))
 	}
@@ -68,8 +68,8 @@ func members(object []byte) (list []member, _ error) {
 type fields map[string]json.RawMessage
 
 // parseFields rejects unknown and repeated fields. Like encoding/json, it ignores the case of names.
-func parseFields(object []byte, known ...string) (fields, error) {
-	list, err := members(object)
+func parseFields(d *jsontext.Decoder, object []byte, known ...string) (fields, error) {
+	list, err := members(d, object)
 	f := make(fields, len(list))
 	for _, m := range list {
 		i := slices.IndexFunc(known, func(name string) bool { return strings.EqualFold(name, m.name) })
@@ -97,7 +97,7 @@ func (p *Parser) parseJSON(line []byte) (*kgo.Record, error) {
 	if err := checkDownloadLine(line); err != nil {
 		return nil, err
 	}
-	f, err := parseFields(line, recordFields...)
+	f, err := parseFields(&p.decoder, line, recordFields...)
 	switch {
 	case err != nil && !json.Valid(line):
 		return nil, fmt.Errorf("invalid JSON record: %w\n%s", json.Unmarshal(line, new(json.RawMessage)), recordShape)
@@ -126,7 +126,7 @@ func (p *Parser) parseJSON(line []byte) (*kgo.Record, error) {
 	if r.Value, err = p.part(f, "value", form, p.EncodesValue); err != nil {
 		return nil, err
 	}
-	if r.Headers, err = parseJSONHeaders(f["headers"], form); err != nil {
+	if r.Headers, err = parseJSONHeaders(&p.decoder, f["headers"], form); err != nil {
 		return nil, fmt.Errorf(`field "headers": %w`, err)
 	}
 	if r.Timestamp, err = f.timestamp(); err != nil {
@@ -238,11 +238,11 @@ func decodeData(value json.RawMessage, encoding string) ([]byte, error) {
 }
 
 // parseJSONHeaders reads an array of headers, or an object that maps names to values.
-func parseJSONHeaders(value json.RawMessage, form unlabeled) (headers []kgo.RecordHeader, _ error) {
+func parseJSONHeaders(d *jsontext.Decoder, value json.RawMessage, form unlabeled) (headers []kgo.RecordHeader, _ error) {
 	if isNull(value) {
 		return nil, nil
 	}
-	if list, err := members(value); err == nil {
+	if list, err := members(d, value); err == nil {
 		for _, m := range list {
 			data, err := fields{m.name: m.value}.data(m.name, form)
 			if err != nil {
@@ -257,7 +257,7 @@ func parseJSONHeaders(value json.RawMessage, form unlabeled) (headers []kgo.Reco
 		return nil, fmt.Errorf("want an array or an object, found %s", excerpt(value))
 	}
 	for _, item := range list {
-		h, err := parseJSONHeader(item, form)
+		h, err := parseJSONHeader(d, item, form)
 		if err != nil {
 			return nil, err
 		}
@@ -267,12 +267,12 @@ func parseJSONHeaders(value json.RawMessage, form unlabeled) (headers []kgo.Reco
 }
 
 // parseJSONHeader reads {"key":name,"value":value} or, in the base64 form, [name,value].
-func parseJSONHeader(item json.RawMessage, form unlabeled) (h kgo.RecordHeader, err error) {
+func parseJSONHeader(d *jsontext.Decoder, item json.RawMessage, form unlabeled) (h kgo.RecordHeader, err error) {
 	var f fields
 	var pair []json.RawMessage
 	switch {
 	case item[0] == '{':
-		f, err = parseFields(item, "key", "keyEncoding", "value", "valueEncoding")
+		f, err = parseFields(d, item, "key", "keyEncoding", "value", "valueEncoding")
 	case form != asText && json.Unmarshal(item, &pair) == nil && len(pair) == 2:
 		f = fields{"key": pair[0], "value": pair[1]}
 	default:
